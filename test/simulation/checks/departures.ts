@@ -104,17 +104,15 @@ export class Departures {
     }
     this.#claims.set(entryKey(term, prevIndex + entries.length), chain);
     const isTrue =
-      commitIndex <= this.#registers.commits.last ||
-      ((entries.length > 0 || isStale) && this.#isOnQuorum(witness, commitIndex, term));
+      commitIndex <= this.#registers.commits.last || this.#isOnQuorum(witness, commitIndex, term);
     require(isTrue, "commit before told", () => `leader ${from} tells of commit ${commitIndex}`);
     this.#requireBounded(message);
   }
 
   /**
-   * An object that another one has replaced may still lead, and learn that a majority has an entry of its own term. It finds out before
-   * it tells of that, unless it still reads its storage, or also brings entries, which it writes just behind them.
-   * That commit is a true one: the
-   * object that replaced it has the entry too, and votes for no candidate without it.
+   * A replaced object may still lead, and learn that a majority has an entry of its own term. It can tell all peers of that commit
+   * before it touches its storage, in a round that brings new entries to any one of them. The commit is a true one: the object's
+   * next life has the entry too, and votes for no candidate without it.
    */
   #isOnQuorum(witness: Witness, index: number, term: Term): boolean {
     const { log, configurations } = diskOf(witness).written;
