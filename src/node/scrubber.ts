@@ -1,11 +1,10 @@
-import { batchOf } from "../log/batch-of.ts";
-import { decodeLogEntry } from "../log/entry-codec.ts";
 import { membersOf } from "../raft/configuration.ts";
 import { isIntact } from "../raft/entry.ts";
 import type { Raft } from "../raft/raft.ts";
 import { type Entry, type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { RowPlace, Storage } from "../storage/contract.ts";
 import { StorageError } from "../storage/error.ts";
+import { hasLostRecords } from "../storage/row.ts";
 import type { QueryRequest } from "../transport/protocol.ts";
 import type { Host } from "./host.ts";
 
@@ -146,12 +145,6 @@ export class Scrubber {
     if (isMended) this.mended += 1;
     else this.#needless.add(index);
   }
-}
-
-/** Whether only the producer of a batch is left of it. */
-function hasLostRecords({ kind, data }: Entry): boolean {
-  const batch = kind === "command" ? batchOf(decodeLogEntry(data)) : null;
-  return batch !== null && batch.count > 0 && batch.records.length === 0;
 }
 
 /** What an operator must know to trim a damaged row, if no member has a good copy. */

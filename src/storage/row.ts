@@ -141,6 +141,12 @@ export function toStoredBatch({ index, data }: Entry): StoredBatch {
   return { start, timestamp, count: batch.count, records: batch.records };
 }
 
+/** Whether only the producer of a batch is left of it. */
+export function hasLostRecords({ kind, data }: Entry): boolean {
+  const batch = kind === "command" ? batchOf(decodeLogEntry(data)) : null;
+  return batch !== null && batch.count > 0 && batch.records.length === 0;
+}
+
 /** The volume that a row tells of. Throws `StorageError` for any other row. */
 export function toVolumeOf({ index, data }: Entry): Volume {
   const logged = decodeLogEntry(data);

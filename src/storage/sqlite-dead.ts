@@ -1,11 +1,12 @@
-import { encodeLogEntry } from "../log/entry-codec.ts";
+import { decodeLogEntry, encodeLogEntry } from "../log/entry-codec.ts";
 import { type LogId, toSeq } from "../log/types.ts";
 import { createEntry } from "../raft/entry.ts";
-import { type Index, toIndex } from "../raft/types.ts";
+import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import type { Sql, SqlValue } from "./database.ts";
 import type { CompactedRows, Milestone, Unread } from "./dead.ts";
 import { PLAIN, VOLUME } from "./row-kinds.ts";
 import { isNoDocument, lastRowOfDocument } from "./schema.ts";
+import { type EntryRow, entryColumns, intactEntry } from "./sqlite-entries.ts";
 import { limitTo } from "./sqlite-reads.ts";
 
 /** In the column `swept` of a row: its records are gone. */
@@ -64,6 +65,18 @@ export function emptyAgain(sql: Sql, index: Index): boolean {
   if (row !== undefined) emptyRow(sql, row);
   return row !== undefined;
 }
+
+/** An append that also changed its log's state, as a plain append. Any other entry stays as it is. */
+export function withoutState(entry: Entry): Entry {
+  const logged = entry.kind === "command" ? decodeLogEntry(entry.data) : null;
+  if (logged?.kind !== "alter" || logged.batch === null) return entry;
+  const { log, start, bytes, timestamp, producer, batch } = logged;
+  const plain = encodeLogEntry({ kind: PLAIN, log, start, bytes, timestamp, producer, ...batch });
+  return createEntry(entry.index, entry.term, "command", plain);
+}
+
+/** A replaced state may stay in a row that is this many times as large. To write a large batch again would cost more than it saves. */
+const dataPerState = 16;
 
 /** The compacted rows of a node, up to `upTo`, in its database. */
 export class SqliteCompactedRows implements CompactedRows {
@@ -147,10 +160,23 @@ export class SqliteCompactedRows implements CompactedRows {
       index,
     );
     if (removed > 0) return;
+    this.#dropState(index);
     // The row of a volume stays one. Without a start, it is not among the batches.
     const kept = `kind = iif(kind = '${VOLUME}', kind, '${PLAIN}'), start = iif(kind = '${VOLUME}', NULL, start)`;
     const bare = `name = NULL, source = NULL, swept = NULL, state = NULL, frees = NULL`;
     this.#sql.exec(`UPDATE entries SET ${kept}, ${bare} WHERE idx = ?`, index);
+  }
+
+  /** Each append with a writer's sequence carries a state of up to 4 KB, which no limit of a tenant counts. */
+  #dropState(index: Index): void {
+    const isWorthIt = `kind = 'alter' AND count > 0 AND length(data) < ${dataPerState} * length(state)`;
+    const select = `SELECT ${entryColumns} FROM entries WHERE idx = ? AND ${isWorthIt}`;
+    const [row] = this.#sql.exec(select, index).raw<EntryRow>();
+    // A damaged row waits for the scrubber: a new checksum would hide the damage.
+    const entry = row === undefined ? null : intactEntry(row);
+    if (entry === null) return;
+    const { data, checksum } = withoutState(entry);
+    this.#sql.exec("UPDATE entries SET data = ?, checksum = ? WHERE idx = ?", data, checksum, index);
   }
 
   detach(fork: LogId): void {

@@ -1,7 +1,9 @@
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import type { Checked, RowPlace } from "./contract.ts";
 import type { Sql } from "./database.ts";
-import { emptyAgain } from "./sqlite-dead.ts";
+import { hasLostRecords, toLogRow } from "./row.ts";
+import { PLAIN } from "./row-kinds.ts";
+import { emptyAgain, withoutState } from "./sqlite-dead.ts";
 import { intactEntry, lastWithin, readRaw } from "./sqlite-entries.ts";
 
 /** As `Storage.check`. */
@@ -18,15 +20,22 @@ export function checkRows(sql: Sql, after: Index, upTo: Index, bytesMax: number,
  * As `Storage.mend`. If the data is damaged, its checksum shows that the copy is of the same entry, and the other way round. A member
  * that is further may have removed the records of a batch that can still be read here.
  */
-export function mendRow(sql: Sql, { index, term, checksum, data }: Entry): boolean {
+export function mendRow(sql: Sql, copy: Entry): boolean {
+  const { index, term, checksum, data } = copy;
+  const update = "UPDATE entries SET term = ?2, checksum = ?3, data = ?4 WHERE idx = ?1";
+  sql.exec(`${update} AND (checksum = ?3 OR data = ?4)`, index, term, checksum, data);
+  const isIntact = (): boolean =>
+    Array.from(readRaw(sql, index, index)).every((row) => intactEntry(row) !== null);
+  if (isIntact()) return true;
+  // The columns can show that it is the same batch, also if only one of the two members has dropped a replaced state from the row.
+  const plain = withoutState(copy);
+  const row = toLogRow(plain);
+  if (row?.kind !== PLAIN || hasLostRecords(plain)) return false;
   sql.exec(
-    "UPDATE entries SET term = ?2, checksum = ?3, data = ?4 WHERE idx = ?1 AND (checksum = ?3 OR data = ?4)",
-    index,
-    term,
-    checksum,
-    data,
+    `${update} AND kind = '${PLAIN}' AND (log, start, count, bytes) = (?5, ?6, ?7, ?8)`,
+    ...[index, term, plain.checksum, plain.data, row.log, row.start, row.count, row.bytes],
   );
-  return Array.from(readRaw(sql, index, index)).every((row) => intactEntry(row) !== null);
+  return isIntact();
 }
 
 /** As `Storage.placeOf`. Decodes nothing, because that may be damaged too. */

@@ -104,12 +104,12 @@ describe("a damaged row", () => {
     expect(rowsOf(trio, 2).slice(0, before.length)).toEqual(before);
   });
 
-  it("whose data and checksum are wrong stays damaged, and is counted", () => {
+  it("whose data and checksum are wrong is mended, because its columns show which batch it was", () => {
     const trio = filled();
     damage(trio, 2, 20);
     trio.database(2).sql.exec("UPDATE entries SET checksum = checksum + 1 WHERE idx = 20");
     beat(trio);
-    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 1, mendedRows: 0 });
+    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, mendedRows: 1 });
   });
 
   it("whose place in the log is wrong hides no record: the node refuses to read there", () => {

@@ -244,3 +244,55 @@ describe("the mark of a leader that sleeps without a peer", () => {
     expect(database.sql.exec("SELECT sleep_round FROM node").one()).toEqual({ sleep_round: null });
   });
 });
+
+describe("an append with a writer's sequence", () => {
+  const flip = "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE idx = 2";
+  const rowOf = (storage: SqliteStorage) => storage.rows(toIndex(2), toIndex(2), 1, 1);
+
+  /** Entry 2 is such an append, and entry 3 replaces its state. */
+  function written() {
+    const database = new NodeDatabase();
+    const storage = begun(new SqliteStorage(database));
+    const producer = { id: "p", epoch: 0, seq: 0 };
+    const first = appendTo("a", { writerSeq: "1".repeat(255), producer });
+    run(storage, [createCommand("a"), first, appendTo("a", { writerSeq: "2" }), appendTo("a")]);
+    const compact = (): void => {
+      const mark = { index: toIndex(3), term: 1, readableIndex: toIndex(0) };
+      storage.write(persist({ snapshot: { mark, rows: [] } }));
+      storage.removeDead(1_000);
+    };
+    return { storage, compact, damage: () => database.sql.exec(flip) };
+  }
+
+  it("takes no more room than a plain one once its state is replaced, and reads the same", () => {
+    const { storage, compact } = written();
+    const before = readable(storage);
+    expect(rowOf(storage)[0]?.data.length).toBeGreaterThan(255);
+    compact();
+    expect(rowOf(storage)[0]?.data.length).toBeLessThan(64);
+    expect(readable(storage)).toEqual(before);
+  });
+
+  it.each([
+    ["before", "before"],
+    ["before", "after"],
+    ["after", "before"],
+    ["after", "after"],
+  ])("that is damaged %s its compaction takes a copy from %s the other's", (damaged, copied) => {
+    const [own, other] = [written(), written()];
+    if (copied === "after") other.compact();
+    if (damaged === "before") own.damage();
+    own.compact();
+    if (damaged === "after") own.damage();
+    expect(() => rowOf(own.storage)).toThrow("entry 2 is damaged");
+    expect(rowOf(other.storage).map((copy) => own.storage.mend(copy))).toEqual([true]);
+    expect(readable(own.storage)).toEqual(readable(other.storage));
+  });
+
+  it("takes no copy without its state while that state is in force", () => {
+    const [own, other] = [written(), written()];
+    other.compact();
+    own.damage();
+    expect(rowOf(other.storage).map((copy) => own.storage.mend(copy))).toEqual([false]);
+  });
+});

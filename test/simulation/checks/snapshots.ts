@@ -10,16 +10,17 @@ import type { CommitRegister } from "./commits.ts";
 import type { EntryRegister } from "./entries.ts";
 import { require } from "./finding.ts";
 
-/** What is left of a producer's last batch once it is trimmed. */
-function withoutRecords({ index, term, kind, data }: Entry): Entry | null {
+/** What compaction may leave of a batch: the batch without a replaced state, and a producer's trimmed batch without its records. */
+function reducedForms({ index, term, kind, data }: Entry): readonly Entry[] {
   const logged = kind === "command" ? decodeLogEntry(data) : null;
-  if (logged?.kind !== "append" && logged?.kind !== "alter") return null;
-  const { log, start, timestamp, producer } = logged;
+  if (logged?.kind !== "append" && logged?.kind !== "alter") return [];
+  const { log, start, bytes, timestamp, producer } = logged;
   const batch = batchOf(logged);
-  if (batch === null) return null;
-  const rest = { bytes: logged.bytes + batch.records.length, count: batch.count, records: new Uint8Array(0) };
-  const left = encodeLogEntry({ kind: "append", log, start, timestamp, producer, ...rest });
-  return createEntry(index, term, kind, left);
+  if (batch === null) return [];
+  const { count, records } = batch;
+  const plain = { kind: "append", log, start, bytes, timestamp, producer, count, records } as const;
+  const emptied = { ...plain, bytes: bytes + records.length, records: new Uint8Array(0) };
+  return [plain, emptied].map((form) => createEntry(index, term, kind, encodeLogEntry(form)));
 }
 
 /** Judges snapshots by the committed entries: the segments that are sent, and what a node installs. */
@@ -52,7 +53,8 @@ export class SnapshotRegister {
     for (const { index, term, checksum } of entries) {
       const isInside = index > prevIndex && index <= lastIndex && term === terms[index];
       const original = this.#entries.entry(term, index);
-      const isRight = checksum === original.checksum || checksum === withoutRecords(original)?.checksum;
+      const isRight =
+        checksum === original.checksum || reducedForms(original).some((form) => form.checksum === checksum);
       require(isInside && isRight, "snapshot's hash", () => `node ${from} sends another row ${index}`);
     }
     const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
