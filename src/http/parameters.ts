@@ -94,7 +94,7 @@ export const consistencyQuery = {
   }),
   min_index: naturalParameter().default(0).openapi({
     description:
-      "Wait until the node has committed this index: an append's `index`, or a `Timberline-Index`.",
+      "An append's `index`, or a `Timberline-Index`. A node that has not committed it yet reads as with `linearizable`.",
     default: 0,
   }),
 };

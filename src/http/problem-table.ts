@@ -112,8 +112,7 @@ export const problemTable = {
   timeout: {
     status: 503,
     title: "The read could not be confirmed in time",
-    description:
-      "A linearizable read was not confirmed, or `min_index` was not reached, within `timeout_ms`. Try again.",
+    description: "A linearizable read was not confirmed within `timeout_ms`. Try again.",
     retryAfterS: 1,
   },
   unreadable: {

@@ -38,6 +38,7 @@ import { openRequest } from "./requests.ts";
 import { Room } from "./room.ts";
 import { Scrubber } from "./scrubber.ts";
 import { serveJoining } from "./serve-command.ts";
+import { withConsistency } from "./serve-query.ts";
 import { Settlement } from "./settlement.ts";
 import { Sweeper } from "./sweeper.ts";
 import { Tally } from "./tally.ts";
@@ -211,12 +212,8 @@ export class Member {
   }
 
   /** Returns what gives the request up: its caller is gone. */
-  request(
-    request: Request,
-    timeoutMs: number,
-    mayHandOn: boolean,
-    give: (answer: Answer) => void,
-  ): () => void {
+  request(asked: Request, timeoutMs: number, mayHandOn: boolean, give: (answer: Answer) => void): () => void {
+    const request = withConsistency(asked, this.raft.state.commitIndex);
     const metered = this.#meter.arrived(request, give);
     // A removed node can't serve reads. It can only go on alone.
     const isOut = this.replica.isOut && request.kind !== "recover";

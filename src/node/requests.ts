@@ -44,7 +44,7 @@ export function openRequest(
 function serve(parts: MemberParts, request: Request, context: RequestContext): void {
   const { raft } = parts;
   const { ticket } = context;
-  if (needsLeader(parts, request)) {
+  if (needsLeader(request)) {
     if (request.kind !== "recover") raft.tickForRequest(parts.now());
     raft.wake(parts.now());
   }
@@ -118,7 +118,5 @@ function lacksDate(
 }
 
 /** A sleeping node answers from its own committed rows. */
-function needsLeader({ raft }: MemberParts, request: Request): boolean {
-  if (request.kind !== "query" || request.consistency === "linearizable") return true;
-  return request.minIndex > raft.state.commitIndex;
-}
+const needsLeader = (request: Request): boolean =>
+  request.kind !== "query" || request.consistency === "linearizable";

@@ -1,7 +1,7 @@
 import { type Index, toIndex } from "../raft/types.ts";
 import { costMs, resultCostMs } from "../transport/pace.ts";
 import { isEnd } from "../transport/page.ts";
-import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../transport/protocol.ts";
+import type { Answer, Carried, Page, PageQuery, QueryRequest, Request } from "../transport/protocol.ts";
 import { PartsMissing } from "./archive/reading.ts";
 import {
   awaitTurn,
@@ -14,6 +14,15 @@ import {
 import type { Ticket } from "./ticket.ts";
 
 type Asked = Carried & QueryRequest;
+
+/**
+ * A local read becomes linearizable if this node has not committed its `minIndex`. It then sees all that its client can have seen,
+ * and never waits for an index that may not come.
+ */
+export function withConsistency(request: Request, commitIndex: Index): Request {
+  const isAhead = request.kind === "query" && request.minIndex > commitIndex;
+  return isAhead ? { ...request, consistency: "linearizable" } : request;
+}
 
 /** Any node answers from its own rows, once they reach the index that the request must see. */
 export function serveQuery(parts: MemberParts, request: Asked, context: RequestContext): void {
@@ -48,7 +57,7 @@ function answerQuery(
   if (ticket.isAnswered) return;
   const { tenant = "" } = request;
   const { commitIndex, snapshot } = parts.raft.state;
-  const enough = toIndex(Math.max(index, request.minIndex, snapshot.readableIndex));
+  const enough = toIndex(Math.max(index, snapshot.readableIndex));
   if (enough > commitIndex)
     ticket.atEnd(
       parts.waiting.forCommit({ index: enough, run: () => answerQuery(parts, request, index, ticket) }),

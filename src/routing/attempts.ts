@@ -70,7 +70,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     case "cluster-deleted":
       return clusterDeleted(cluster);
     case "timeout":
-      return new Problem(reason, "No node could confirm the read, or reach `min_index`, in time.");
+      return new Problem(reason, "No node could confirm the read in time.");
     case "not-leader":
     case "undated":
     case "superseded":

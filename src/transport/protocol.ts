@@ -91,7 +91,7 @@ export interface QueryRequest<Q extends Query = Query> {
   readonly query: Q;
   /** `linearizable`: what was acknowledged before the request is seen; `local`: this replica's committed entries. */
   readonly consistency: "linearizable" | "local";
-  /** Wait until this much is committed here: 0 for none. */
+  /** A node that has not committed this index reads as with `linearizable`. 0: none. */
   readonly minIndex: Index;
 }
 
@@ -442,7 +442,7 @@ export const failureReasons = [
   "too-many-requests",
   /** The same of the reads that wait at this node, or at the leader that it asked. */
   "too-many-readers",
-  /** A read was not confirmed in time, or `minIndex` was not reached in time. */
+  /** A read was not confirmed in time. */
   "timeout",
   /** This node's copy of the records is damaged. Another node's copy may be intact. */
   "unreadable",

@@ -271,10 +271,9 @@ export class FakeNodes implements Nodes {
     return this.refusesTransfers || this.down.has(`${cluster}/${to}`);
   }
 
-  #query({ cluster }: NodeAddress, { query, minIndex }: QueryRequest): Answer {
+  #query({ cluster }: NodeAddress, { query }: QueryRequest): Answer {
     const storage = this.#log(cluster);
     const index = lastIndexOf(storage);
-    if (minIndex > index) return failure("timeout", this.leaders.get(cluster) ?? null);
     return { kind: "result", result: evaluate(query, storage, index), index };
   }
 

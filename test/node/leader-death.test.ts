@@ -121,21 +121,21 @@ describe("a read that names an index", () => {
       minIndex: toIndex(minIndex),
     }) as const;
 
-  it("waits at a follower that does not have it yet, and is answered once it does", () => {
+  it("sees it also at a follower that does not know yet that it is committed", () => {
+    trio.ask(1, once);
+    trio.run();
+    expect(trio.node(2).status()?.commitIndex).toBe(2);
     const answers = trio.ask(2, from(3));
     expect(answers).toEqual([]);
-    trio.ask(1, once);
     trio.run();
     expect(answers).toMatchObject([{ kind: "result", result: { tail: 1 }, index: 3 }]);
   });
 
-  it("is refused in the end, and never answered early, where the index does not come", () => {
-    const answers = trio.ask(2, from(4));
+  it.each([1, 2])("is linearizable, and does not wait at node %i, if the index does not exist", (node) => {
     trio.ask(1, once);
     trio.run();
-    trio.heartbeat(1);
-    expect(answers).toEqual([]);
-    trio.pass(60_000);
-    expect(answers).toMatchObject([{ kind: "failure", reason: "timeout" }]);
+    const answers = trio.ask(node, from(99_999));
+    trio.run();
+    expect(answers).toMatchObject([{ kind: "result", result: { tail: 1 }, index: 3 }]);
   });
 });

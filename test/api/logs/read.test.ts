@@ -1,4 +1,4 @@
-import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { type Harness, problem, withLog } from "../harness.ts";
 
 describe("a page", () => {
@@ -272,8 +272,10 @@ describe("what a read asks of a node", () => {
     expect(waits).toEqual([0, 0, 0, 1_000 - first - second, 1_000 - first - second - third]);
   });
 
-  test("that never comes to know enough is a problem", async () => {
-    const refused = await api.read("a", "?consistency=local&min_index=99&timeout_ms=300");
+  test("that no node can confirm is a problem", async () => {
+    const answer = { kind: "failure", reason: "timeout", leader: null } as const;
+    vi.spyOn(api.nodes, "ask").mockResolvedValue({ answer, members: null });
+    const refused = await api.read("a", "?timeout_ms=300");
     expect(refused).toMatchObject(problem(503, "timeout"));
     expect(refused.headers.get("Retry-After")).toBe("1");
     expect(api.now).toBe(300);

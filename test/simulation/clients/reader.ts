@@ -13,6 +13,9 @@ import { Client, type Ground } from "./client.ts";
 import type { LogHistory } from "./history.ts";
 import { recordsIn } from "./payload.ts";
 
+/** An index that no node has. A read that names it must be linearizable. */
+const unreached = 2 ** 40;
+
 /** A query under way, and what it must see. */
 interface Inquiry {
   readonly request: QueryRequest;
@@ -37,7 +40,7 @@ export class Reader extends Client {
     const acknowledged = histories.acknowledgedIndex;
     const query = random.chance(0.25) ? ({ kind: "describe", name } as const) : this.#drawPage();
     const consistency = random.chance(0.6) ? "linearizable" : "local";
-    const minIndex = toIndex(random.chance(0.2) ? acknowledged : 0);
+    const minIndex = toIndex(random.chance(0.25) ? random.pick([acknowledged, acknowledged, unreached]) : 0);
     const request = { kind: "query", query, consistency, minIndex } as const;
     const inquiry = { request, invoked: histories.tick(), acknowledged };
     this.ask(request, (answer, readable) => {
@@ -79,8 +82,8 @@ export class Reader extends Client {
       return;
     }
     require(answer.kind === "result", "answers", () => `a query was answered by ${answer.kind}`);
-    const isLinearizable = request.consistency === "linearizable";
-    const least = Math.max(request.minIndex, isLinearizable ? acknowledged : 0);
+    const isLinearizable = request.consistency === "linearizable" || request.minIndex === unreached;
+    const least = isLinearizable ? acknowledged : request.minIndex;
     require(answer.index >= least, "read covers what was acknowledged", () =>
       `index ${answer.index} is below ${least}`);
     this.#saw(request, invoked, isLinearizable, answer);
@@ -108,6 +111,7 @@ export class Reader extends Client {
     } else {
       const wasThere =
         isLinearizable &&
+        request.minIndex !== unreached &&
         this.#log.acknowledgements.some(({ appended }) => appended.index <= request.minIndex);
       require(result.kind === "log-not-found" && !wasThere, "answers", () =>
         `${result.kind} for a log that is there`);
