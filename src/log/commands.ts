@@ -1,5 +1,5 @@
 import { plainSettings } from "./state.ts";
-import type { AppendCommand, Batch, Command, CreateCommand, ProducerTuple } from "./types.ts";
+import type { AppendCommand, Batch, Command, CreateCommand } from "./types.ts";
 
 type CreateParts = Partial<Omit<CreateCommand, "kind" | "name">>;
 type AppendParts = Partial<Omit<AppendCommand, "kind" | "name" | keyof Batch>>;
@@ -17,21 +17,23 @@ export function createCommand(name: string, parts: CreateParts = {}): CreateComm
   return { kind: "create", name, ...nothing, ...parts };
 }
 
+/** The options of an append that asks for nothing but to store its records. */
+export const plainAppend: Required<AppendParts> = {
+  expectedSeq: null,
+  producer: null,
+  fencingToken: null,
+  contentType: null,
+  writerSeq: null,
+  closes: false,
+};
+
 /** Appends a batch, under the conditions in `parts` only. */
 export function appendCommand(
   name: string,
   { count, records }: Batch,
   parts: AppendParts = {},
 ): AppendCommand {
-  const nothing = {
-    expectedSeq: null,
-    producer: null as ProducerTuple | null,
-    fencingToken: null,
-    contentType: null,
-    writerSeq: null,
-    closes: false,
-  } as const;
-  return { kind: "append", name, count, records, ...nothing, ...parts };
+  return { kind: "append", name, count, records, ...plainAppend, ...parts };
 }
 
 /** Completes a command of the previous version with the members that it did not have. */

@@ -1,3 +1,4 @@
+import { plainAppend } from "./commands.ts";
 import { BATCH_RECORDS_MAX } from "./limits.ts";
 import type { Outcome } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
@@ -6,12 +7,16 @@ import { type AppendCommand, toSeq } from "./types.ts";
 /** A reader gets whole batches, so a joint one stays small. Bytes. */
 const jointBytesMax = 65_536;
 
-/** Whether an append can share an entry with others: nothing about it is its own but its records. */
-export function canJoin({ producer, expectedSeq, fencingToken, writerSeq, closes }: AppendCommand): boolean {
-  return producer === null && expectedSeq === null && fencingToken === null && writerSeq === null && !closes;
-}
+/** The options that keep an append apart. A new option is one of them unless it is left out here. */
+const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
+  (key) => key !== "contentType",
+);
 
-/** Something about an append. */
+/** Whether an append can share an entry with others: it has no producer and no condition but its media type. */
+export const canJoin = (command: AppendCommand): boolean =>
+  conditions.every((key) => command[key] === plainAppend[key]);
+
+/** Anything that carries an append command. */
 interface OfAppend {
   readonly command: AppendCommand;
 }
