@@ -24,3 +24,10 @@ export async function renew(
 export function waitWithin({ ttlSeconds }: Settings, waitMs: number): number {
   return ttlSeconds === null ? waitMs : Math.min(waitMs, ttlSeconds * 500);
 }
+
+/** How often one request may renew a log. Each renewal is a write, so a short time to live must cost more requests, not only more writes. */
+const renewalsMax = 8;
+
+/** How long a request that would last `ms` may follow a log, ms. After that its reader asks again. */
+export const lastsWithin = (settings: Settings, ms: number): number =>
+  Math.min(ms, renewalsMax * waitWithin(settings, ms));

@@ -1,5 +1,6 @@
 import { Problem } from "../http/problem.ts";
 import type { LogId } from "../log/types.ts";
+import { lastsWithin } from "../routing/renewal.ts";
 import { isEnd } from "../transport/page.ts";
 import type { Page } from "../transport/protocol.ts";
 
@@ -33,7 +34,10 @@ const utf8 = new TextEncoder();
  * when its token expires, when another life of the stream begins, and when a page can't be read: a new request then learns why.
  */
 export function eventStream(first: Page, source: EventSource): ReadableStream<Uint8Array> {
-  const deadline = Math.min(source.now() + STREAM_MS, source.expiresAt ?? Number.POSITIVE_INFINITY);
+  const deadline = Math.min(
+    source.now() + lastsWithin(first.state, STREAM_MS),
+    source.expiresAt ?? Number.POSITIVE_INFINITY,
+  );
   // No page is kept once it is sent, so a waiting reader costs almost no memory.
   let ready: Page | null = first;
   let reading: Promise<Page | null> = Promise.resolve(null);

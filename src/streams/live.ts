@@ -2,6 +2,7 @@ import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
 import { paidBody, paidPages } from "../http/paid-answer.ts";
 import type { PageReader } from "../routing/page-reader.ts";
+import { lastsWithin } from "../routing/renewal.ts";
 import type { World } from "../routing/world.ts";
 import { isEmpty, isEnd } from "../transport/page.ts";
 import type { Page } from "../transport/protocol.ts";
@@ -44,7 +45,10 @@ export async function longPoll(c: Context<AppEnv>, request: Live): Promise<Respo
 
 /** The first page with records; an empty one if the stream is closed, or the time of the poll or of the token is over. */
 async function nextRecords({ first, reader, world, expiresAt }: Live): Promise<Page> {
-  const deadline = Math.min(world.now() + LONG_POLL_MS, expiresAt ?? Number.POSITIVE_INFINITY);
+  const deadline = Math.min(
+    world.now() + lastsWithin(first.state, LONG_POLL_MS),
+    expiresAt ?? Number.POSITIVE_INFINITY,
+  );
   let page = first;
   while (isEmpty(page) && !isEnd(page)) {
     const leftMs = deadline - world.now();

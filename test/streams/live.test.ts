@@ -99,6 +99,16 @@ describe("a long poll", () => {
   });
 });
 
+test.each([longPoll, "&live=sse"])(
+  "a read with %s renews a short time to live only a few times",
+  async (live) => {
+    const api = await withStream({ ...plain, "Stream-TTL": "1" });
+    api.nodes.asked.length = 0;
+    expect((await api.get("a", from(1, live))).status).toBeLessThan(300);
+    expect(api.nodes.asked.filter(({ request }) => request.kind === "command")).toHaveLength(9);
+  },
+);
+
 describe.each([
   ["an event stream", `/v1/stream/a${from(1, "&live=sse")}`, 60_000],
   ["a long poll", `/v1/stream/a${from(1, longPoll)}`, LONG_POLL_MS],

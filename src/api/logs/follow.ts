@@ -8,7 +8,7 @@ import type { ReadQuery } from "../../http/read-parameters.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import type { Settings } from "../../log/types.ts";
 import type { FoundPage, PageReader } from "../../routing/page-reader.ts";
-import { renew, waitWithin } from "../../routing/renewal.ts";
+import { lastsWithin, renew, waitWithin } from "../../routing/renewal.ts";
 import { type Visit, visit } from "../../routing/visit.ts";
 import { openSocket, protocolOf } from "../../sessions/open-socket.ts";
 import { TAIL_CREDIT } from "../../sessions/protocol.ts";
@@ -23,9 +23,6 @@ const longestBeatMs = 86_400_000;
 
 /** The shortest time between signs of life that a reader can ask for, ms. Each costs the Worker's time, and no tenant pays for it. */
 const shortestBeatMs = 1_000;
-
-/** The renewals of one event stream. Each is a subrequest, and a request has 1,000 of them on the free plan. */
-const renewalsMax = 300;
 
 /** A log to follow. */
 export interface Followed {
@@ -79,7 +76,7 @@ export async function followByEvents(followed: Followed): Promise<Response> {
 function lastsMs({ at, expiresAt }: Followed, state: Settings): number | null {
   if (expiresAt === null && state.ttlSeconds === null) return null;
   const tokenMs = expiresAt === null ? longestBeatMs : expiresAt - at.api.world.now();
-  return Math.min(tokenMs, renewalsMax * waitWithin(state, longestBeatMs), longestBeatMs);
+  return Math.min(tokenMs, lastsWithin(state, longestBeatMs));
 }
 
 /** An event stream renews a log's time to live, as polls would. */

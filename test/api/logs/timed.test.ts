@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { plans } from "../../../src/strict/rules.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
@@ -128,12 +127,12 @@ test("an event stream keeps its log, as polls would", async () => {
   vi.useRealTimers();
 });
 
-test("an event stream ends before its renewals use up the subrequests of the free plan", async () => {
+test("an event stream ends after a few renewals, because each is a write", async () => {
   vi.useFakeTimers();
   const headers = { Accept: "text/event-stream" };
   const response = await api.request("GET", "/v1/logs/a/records", { headers });
-  await vi.advanceTimersByTimeAsync(plans.free.calls * 50_000);
+  await vi.advanceTimersByTimeAsync(5_000_000);
   vi.useRealTimers();
-  expect(api.nodes.asked.length).toBeLessThan(plans.free.calls / 2);
+  expect(api.nodes.asked.length).toBeLessThan(15);
   await response.text();
 });
