@@ -4,6 +4,8 @@ import type { Ballast } from "../storage/ballast.ts";
 const share = 1 / 8;
 /** … but at least this, bytes … */
 const bytesMin = 131_072;
+/** … and twice the data, up to this size: the batch that passes the platform's limit can have 1 MiB, and the ballast must free more. */
+const batchRoomBytes = 2_097_152;
 /** … and at most what a leader can have under way. */
 const bytesMax = 16_777_216;
 
@@ -46,8 +48,8 @@ export class LastResort {
     const dataBytes = storageBytes - (this.#held ?? 0);
     if (this.#mustWait) this.#refused = { at: now, dataBytes };
     this.#mustWait = false;
-    const wanted =
-      2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, Math.max(bytesMin, dataBytes * share))));
+    const enough = Math.max(bytesMin, Math.min(batchRoomBytes, 2 * dataBytes), dataBytes * share);
+    const wanted = 2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, enough)));
     if (this.#held !== null && this.#held >= wanted && this.#held <= 2 * wanted) return false;
     const refused = this.#refused;
     if (refused !== null && now < refused.at + retryMs && dataBytes > refused.dataBytes - wanted)

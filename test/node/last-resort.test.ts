@@ -28,7 +28,8 @@ function refused() {
   const restart = (wasFull: boolean): void => {
     host.forget();
     host.ballast = new Ballast(database.sql, wasFull);
-    node = new Node(host, options);
+    // This limit is not reached. It keeps the ballast at its least size.
+    node = new Node(host, { ...options, storageBytesMax: 2_097_152 });
     pass(2_000);
   };
   const ask = (request: Request): Answer | undefined => {

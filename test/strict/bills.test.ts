@@ -100,16 +100,19 @@ test.each([false, true])(
   },
 );
 
-test.each([{ objectBytes: 1_500_000 }, { accountBytes: 4_500_000 }])(
-  "a cluster whose storage ends at %o says so, loses nothing, and lets you make room",
-  async (conditions) => {
+test.each([
+  [{ objectBytes: 1_500_000 }, 20_000],
+  [{ accountBytes: 24_000_000 }, 1_000_000],
+])(
+  "a cluster whose storage ends at %o, by records of %i bytes, says so, loses nothing, and lets you make room",
+  async (conditions, bytes) => {
     const { url } = cluster;
     const log = Object.keys(conditions).join();
     const untilStatus = (request: () => Promise<{ status: number }>, wanted: number) =>
       expect.poll(async () => (await request()).status, patience).toBe(wanted);
     await createLog(url, log);
     await cluster.platform.set(conditions);
-    const grow = () => append(log, "x".repeat(20_000));
+    const grow = () => append(log, "x".repeat(bytes));
     let acknowledged = 0;
     while ((await grow()).status === 200) acknowledged += 1;
     await untilStatus(grow, 507);
