@@ -125,7 +125,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
         config: {
           name,
           compatibilityDate: options.compatibilityDate,
-          compatibilityFlags: ["enable_request_signal"],
+          compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
           manifest: await manifestOf(options),
           env: {
             ...textBindings(options.vars),

@@ -24,7 +24,6 @@ describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) =>
     const seen = Array.fromAsync(reader.tail({ from: 0, via }));
     let count = 0;
     for (; proxy.cuts < 15; count++) {
-      // Compression must not make it small.
       const filler = randomBytes(2_500).toString("hex");
       await writer.append({ json: count, headers: { filler } });
     }

@@ -44,6 +44,14 @@ async function readersWaiting(): Promise<number> {
   return Math.max(...members.map((member: { waiting_readers: number }) => member.waiting_readers));
 }
 
+test("a socket is not compressed, so a small frame can't be a large message", async () => {
+  await send("PUT", "plain");
+  const socket = new WebSocket(new URL("/v1/logs/plain/records", cluster.url.replace("http", "ws")));
+  await new Promise((onopen, onerror) => Object.assign(socket, { onopen, onerror }));
+  expect(socket.extensions).toBe("");
+  socket.close();
+});
+
 describe("retention", () => {
   test("by number keeps the last records, and no others", async () => {
     await send("PUT", "numbered", { retention: { records: 3 } });
