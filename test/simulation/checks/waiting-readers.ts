@@ -119,7 +119,7 @@ export class WaitingReaders {
     const { scheduler, plan } = this.#ground.world;
     const heard: Heard = { answer: null, at: 0 };
     const timeoutMs = 2 * patienceTimeouts * plan.options.electionTimeoutMs;
-    machine.request(request, timeoutMs, false, (answer) => {
+    machine.request(request, timeoutMs, request.kind === "query", (answer) => {
       Object.assign(heard, { answer, at: scheduler.now });
       hear(answer);
     });
