@@ -1,3 +1,4 @@
+import { lowered } from "../soft-invariant.ts";
 import type { Appended } from "./appending.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Batch } from "./batch.ts";
@@ -66,7 +67,7 @@ export class AppendSession {
       for (answer = await socket.next(); answer?.kind === "appended"; answer = await socket.next()) {
         this.#assertOwn(answer);
         stored(answer);
-        this.#sent -= 1;
+        this.#sent = lowered(this.#sent, 1, "the batches under way");
         this.send();
       }
       return true;

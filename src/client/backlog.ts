@@ -1,3 +1,4 @@
+import { lowered } from "../soft-invariant.ts";
 import type { Appended } from "./appending.ts";
 import { Batch, type Place } from "./batch.ts";
 
@@ -81,7 +82,12 @@ export class Backlog {
 
   #shift(): Batch | undefined {
     const first = this.batches.shift();
-    if (first !== undefined) this.#memory -= first.bytes + first.count * recordCost;
+    if (first !== undefined)
+      this.#memory = lowered(
+        this.#memory,
+        first.bytes + first.count * recordCost,
+        "the memory of a producer",
+      );
     if (this.batches.length === 0) this.#stopWaiting();
     return first;
   }

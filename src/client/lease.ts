@@ -1,3 +1,4 @@
+import { advanced } from "../soft-invariant.ts";
 import type { Consumer } from "./consumer.ts";
 import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
 import { backoffMs, pause, within } from "./pause.ts";
@@ -78,7 +79,7 @@ export class Lease {
 
   /** The record at hand is done, and all before it. */
   done(): void {
-    this.#position = this.#next;
+    this.#position = advanced(this.#position ?? 0, this.#next, "the position of a consumer");
     if (this.#unsaved >= unsavedMax) void this.#save(this.#ms);
   }
 

@@ -1,3 +1,4 @@
+import { advanced } from "../soft-invariant.ts";
 import type { Connection } from "./connection.ts";
 import { isRefusal, TimberlineError } from "./errors.ts";
 import { followEvents } from "./event-tail.ts";
@@ -80,7 +81,7 @@ export class Tail {
       // Another log may have the name by now, so this is not asked for.
       if (news === "deleted") throw deletedError();
       isOpen = true;
-      this.#next = (news.at(-1)?.seq ?? this.#next - 1) + 1;
+      this.#next = advanced(this.#next, (news.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
       yield news;
     }
     if (!isOpen) this.#ways.leave();

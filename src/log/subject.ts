@@ -1,3 +1,4 @@
+import { softInvariant } from "../soft-invariant.ts";
 import { notBefore } from "./decision.ts";
 import { type AlterEntry, type ChangeTimes, type DeleteEntry, type LogState, toSeq } from "./types.ts";
 import type { Life, LogView, Tail } from "./view.ts";
@@ -20,6 +21,9 @@ export function alteration(subject: Subject, change: Partial<LogState>): AlterEn
   const trims = change.earliest !== undefined;
   const none = { batch: null, producer: null };
   const changed = { ...state, changedAt: timesAfter(change, subject), ...change };
+  softInvariant(changed.earliest >= state.earliest, "a change brings trimmed records back");
+  softInvariant(changed.earliest <= subject.tail.seq, "a change trims beyond the tail");
+  softInvariant(changed.closed || !state.closed, "a change opens a closed log");
   return { kind: "alter", name, trims, state: changed, ...none, ...entryBase(subject) };
 }
 

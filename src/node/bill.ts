@@ -1,3 +1,4 @@
+import { lowered } from "../soft-invariant.ts";
 import type { Database, SqlCursor, SqlValue } from "../storage/database.ts";
 
 /** The storage of a Durable Object, whose cursors say what is billed. */
@@ -37,7 +38,7 @@ export class Bill {
     try {
       return await work;
     } finally {
-      this.#underWay -= 1;
+      this.#underWay = lowered(this.#underWay, 1, "the billed calls under way");
       if (this.#underWay === 0) this.#activeMs += this.#sinceBegin();
     }
   }

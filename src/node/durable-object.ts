@@ -2,6 +2,7 @@ import { DurableObject } from "cloudflare:workers";
 import { CodecError } from "../log/codec-error.ts";
 import { completedIdentity, type PartialIdentity } from "../raft/identity.ts";
 import type { Message } from "../raft/messages.ts";
+import { softInvariants } from "../soft-invariant.ts";
 import { Ballast, isFullError } from "../storage/ballast.ts";
 import type { Storage } from "../storage/contract.ts";
 import { SqliteStorage } from "../storage/sqlite.ts";
@@ -65,6 +66,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     super(ctx, env);
+    softInvariants.areFatal = env.LOCAL === "on";
     this.#alarm = new Alarm((at) => this.#setAlarm(at), alarmLostAfterMs);
     void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
     this.#deletable = new Deletable({

@@ -1,5 +1,6 @@
 import type { LogId } from "../log/types.ts";
 import { type Index, toIndex } from "../raft/types.ts";
+import { advanced } from "../soft-invariant.ts";
 import { costMs, type Pace, resultCostMs } from "../transport/pace.ts";
 import { isEnd } from "../transport/page.ts";
 import type { QueryResult } from "../transport/protocol.ts";
@@ -113,7 +114,7 @@ export class FanOut {
     if (replica === null || index === null) return;
     if (this.#byLog.size > 0 && index !== this.#toldIndex)
       this.#wake(replica.changed(this.#toldIndex, index));
-    this.#toldIndex = index;
+    this.#toldIndex = advanced(this.#toldIndex, index, "the index that tails know");
     this.#goOn();
   }
 

@@ -6,6 +6,7 @@ import type { Message } from "../raft/messages.ts";
 import { Raft } from "../raft/raft.ts";
 import { mayTrail, type Persist } from "../raft/ready.ts";
 import type { NodeId } from "../raft/types.ts";
+import { lowered, softInvariants } from "../soft-invariant.ts";
 import type { Boot, Write } from "../storage/contract.ts";
 import { WriteBehind } from "../storage/write-behind.ts";
 import type { MemberMeasures } from "../transport/measures.ts";
@@ -184,6 +185,7 @@ export class Member {
       ...storage,
       damagedRows,
       mendedRows,
+      brokenInvariants: softInvariants.broken,
       ...this.#leaderWatch.seen(this.#host.now()),
     };
   }
@@ -444,7 +446,7 @@ export class Member {
     const mark = this.raft.mark();
     this.#syncs += 1;
     this.#host.sync(() => {
-      this.#syncs -= 1;
+      this.#syncs = lowered(this.#syncs, 1, "the writes under way");
       this.#inputs.unshift(() => {
         this.raft.durable(mark, this.now());
         this.#take(null);

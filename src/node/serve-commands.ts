@@ -1,4 +1,5 @@
 import type { Quota } from "../log/tenant-limits.ts";
+import { lowered } from "../soft-invariant.ts";
 import { answerTo } from "../transport/answer-of.ts";
 import type { Answer, CommandsRequest, Failure, OutcomeAnswer } from "../transport/protocol.ts";
 import { failure, type MemberParts } from "./request-context.ts";
@@ -24,7 +25,7 @@ export function serveCommands(
   const each = commands.map((command, at) => {
     const give = (answer: Answer): void => {
       outcomes.answers[at] = answerTo({ kind: "command", command }, answer);
-      left -= 1;
+      left = lowered(left, 1, "the commands without an answer");
       if (left === 0) ticket.answer(outcomes);
     };
     return { command, one: new Ticket(give, () => failure(parts, "timeout")) };

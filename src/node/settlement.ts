@@ -1,6 +1,7 @@
 import type { Raft } from "../raft/raft.ts";
 import type { ConfirmedRead } from "../raft/ready.ts";
 import { type Index, toIndex } from "../raft/types.ts";
+import { advanced } from "../soft-invariant.ts";
 import type { Storage } from "../storage/contract.ts";
 import type { Waiting } from "./waiting.ts";
 
@@ -32,7 +33,7 @@ export class Settlement {
     const told = this.#toldCommit;
     const { snapshot } = this.#raft.state;
     if (commitIndex === told || commitIndex < snapshot.readableIndex) return;
-    this.#toldCommit = commitIndex;
+    this.#toldCommit = advanced(told, commitIndex, "the index that requests know");
     if (told < snapshot.index) this.#waiting.allChanged();
     else if (this.#waiting.hasTails) this.#waiting.changed(this.#storage.touched(told, commitIndex));
   }

@@ -1,3 +1,5 @@
+import { lowered } from "../soft-invariant.ts";
+
 /** Sends the answers of a session in the order of its requests. */
 export class AnswerOrder {
   #last: Promise<void> = Promise.resolve();
@@ -16,8 +18,8 @@ export class AnswerOrder {
   async #follow(before: Promise<void>, characters: number, answer: Promise<() => void>): Promise<void> {
     const give = await answer;
     await before;
-    this.requests -= 1;
-    this.characters -= characters;
+    this.requests = lowered(this.requests, 1, "the requests of a session");
+    this.characters = lowered(this.characters, characters, "the queued characters of a session");
     give();
   }
 }

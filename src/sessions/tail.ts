@@ -1,4 +1,5 @@
 import type { Subscriber, TailEnd, TailPosition } from "../node/subscriber.ts";
+import { softInvariant } from "../soft-invariant.ts";
 import type { Page } from "../transport/protocol.ts";
 import type { TailFormat } from "./tail-format.ts";
 
@@ -57,6 +58,7 @@ export class SessionTail implements Subscriber {
   }
 
   move(position: TailPosition): void {
+    softInvariant(position.next >= this.#position.next, "a tail went back");
     this.#position = position;
     this.#home.save();
   }

@@ -1,4 +1,5 @@
 import type { Host } from "../node/host.ts";
+import { lowered } from "../soft-invariant.ts";
 import { Shares } from "../transport/shares.ts";
 
 /**
@@ -125,7 +126,7 @@ export class Unread<Socket extends CountedSocket> {
     let count = 0;
     for (const size of sizes) {
       if (backlog.bytes - size < left) break;
-      backlog.bytes -= size;
+      backlog.bytes = lowered(backlog.bytes, size, "the unread bytes of a socket");
       count += 1;
     }
     sizes.splice(0, count);

@@ -55,6 +55,8 @@ export interface MemberMeasures {
   readonly damagedRows: number;
   /** Rows that such copies have replaced. */
   readonly mendedRows: number;
+  /** How often a soft invariant was broken in its isolate. */
+  readonly brokenInvariants: number;
   /** Records that are trimmed or deleted, and not removed yet. */
   readonly storageDeadBytes: number;
   /** At this size of its storage, the cluster takes no more records. */

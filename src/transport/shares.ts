@@ -1,3 +1,5 @@
+import { lowered } from "../soft-invariant.ts";
+
 /**
  * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant alone gets half,
  * and however much the others hold, half of the rest is there for the next.
@@ -33,7 +35,7 @@ export class Shares {
 
   giveBack(tenant: string, amount: number): void {
     this.#total -= amount;
-    const left = this.heldBy(tenant) - amount;
+    const left = lowered(this.heldBy(tenant), amount, "what a tenant holds");
     if (left > 0) this.#held.set(tenant, left);
     else this.#held.delete(tenant);
   }

@@ -1,6 +1,7 @@
 import { CodecError } from "../../src/log/codec-error.ts";
 import { bootstrapIdentity, type Identity } from "../../src/raft/identity.ts";
 import { StorageError } from "../../src/storage/error.ts";
+import "../fatal-invariants.ts";
 import { Audit } from "./checks/audit.ts";
 import { Finale } from "./checks/finale.ts";
 import { Finding } from "./checks/finding.ts";

@@ -126,6 +126,9 @@ const storage: readonly MemberMetric[] = [
   counter("mended_rows", "Damaged rows that copies of other members have replaced", ({ measures }) =>
     one(measures.mendedRows),
   ),
+  counter("broken_invariants", "Errors in the bookkeeping of its isolate", ({ measures }) =>
+    one(measures.brokenInvariants),
+  ),
   counter("archive_failures", "Calls to the bucket of the archive that failed", ({ measures }) =>
     one(measures.archiveFailures),
   ),

@@ -1,6 +1,7 @@
 import type { VolumePart } from "../../log/types.ts";
 import { decodePart, isIntactPart } from "../../log/volume-codec.ts";
 import type { Entry } from "../../raft/types.ts";
+import { lowered } from "../../soft-invariant.ts";
 import { costMs, type Pace } from "../../transport/pace.ts";
 import type { ObjectStore } from "./object-store.ts";
 
@@ -92,7 +93,7 @@ export class Shelf {
     const settle = (place: PlacedPart, entries: readonly Entry[] | null): void => {
       found.set(place, entries);
       if (found.size < places.length) return;
-      this.#underWay -= 1;
+      this.#underWay = lowered(this.#underWay, 1, "the reads of volumes under way");
       for (const [at, there] of found) if (there !== null) this.#add(at, there);
       reader.done(
         [...found.values()].every((there) => there !== null),
@@ -126,7 +127,7 @@ export class Shelf {
     for (const [key, oldest] of this.#parts) {
       if (this.#bytes <= bytesMax) break;
       this.#parts.delete(key);
-      this.#bytes -= oldest.length;
+      this.#bytes = lowered(this.#bytes, oldest.length, "the bytes of cached parts");
     }
   }
 }
