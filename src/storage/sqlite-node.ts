@@ -1,4 +1,4 @@
-import { completedIdentity, type Identity, type Phase } from "../raft/identity.ts";
+import type { Identity, Phase } from "../raft/identity.ts";
 import type { HardState, Index, NodeId, SnapshotMark } from "../raft/types.ts";
 import { type QuiesceMark, toIndex } from "../raft/types.ts";
 import type { Boot } from "./contract.ts";
@@ -29,9 +29,7 @@ export function updateQuiesce(sql: Sql, quiesce: QuiesceMark | "awake", notes: s
   const { term = null, leader = null, index = null, round = null, absent } = mark;
   const update = `UPDATE node SET sleep_term = ?, sleep_leader = ?, sleep_index = ?, sleep_round = ?,
                                   sleep_absent = ?, sleep_notes = ?`;
-  // The last release would believe that absent peers hold the whole log. It ignores a mark without `sleep_round`.
-  if (absent === undefined) sql.exec(update, term, leader, index, round, null, notes);
-  else sql.exec(update, term, leader, index, null, [round, ...absent].join(), notes);
+  sql.exec(update, term, leader, index, round, absent?.join() ?? null, notes);
 }
 
 export function updateSnapshot(sql: Sql, { index, term, readableIndex }: SnapshotMark): void {
@@ -135,18 +133,15 @@ function readNode(sql: Sql): StoredNode & { readonly notes: string | null } {
 
 /** An incomplete mark counts as none: a node that is awake by mistake loses at most an election timeout. */
 function toQuiesceMark(row: NodeRow): QuiesceMark | null {
-  const { sleep_term: term, sleep_leader: leader, sleep_index: index } = row;
-  const [round, ...absent] =
-    row.sleep_round === null ? (row.sleep_absent?.split(",").map(Number) ?? []) : [row.sleep_round];
-  const isWhole = term !== null && leader !== null && index !== null && round !== undefined;
-  return isWhole
-    ? { term, leader, index: toIndex(index), round, ...(absent.length > 0 && { absent }) }
-    : null;
+  const { sleep_term: term, sleep_leader: leader, sleep_index: index, sleep_round: round } = row;
+  if (term === null || leader === null || index === null || round === null) return null;
+  const mark = { term, leader, index: toIndex(index), round };
+  return row.sleep_absent ? { ...mark, absent: row.sleep_absent.split(",").map(Number) } : mark;
 }
 
 function parseIdentity(json: string): Identity {
   try {
-    return completedIdentity(JSON.parse(json));
+    return JSON.parse(json);
   } catch (cause) {
     throw new StorageError("impossible-state", "the identity is not JSON", null, { cause });
   }

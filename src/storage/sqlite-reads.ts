@@ -135,8 +135,8 @@ export function readHeads(sql: Sql, names: readonly string[], upTo: Index): read
       upTo,
     )
     .raw<HeadRow>();
-  return Array.from(rows, ([idx, kind, log, name, start, at, state, seq, bytes, timestamp]) => ({
-    life: toLife([idx, kind, log, name, start, at, state]),
+  return Array.from(rows, ([idx, kind, log, name, state, seq, bytes, timestamp]) => ({
+    life: toLife([idx, kind, log, name, state]),
     tail: { seq: toSeq(seq), bytes, timestamp },
   }));
 }

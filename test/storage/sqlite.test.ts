@@ -235,13 +235,20 @@ describe("a row of an unknown kind", () => {
 });
 
 describe("the mark of a leader that sleeps without a peer", () => {
-  it("is read back, and is no mark to the last release, which knows no absent peers", () => {
-    const database = new NodeDatabase();
-    const storage = begun(new SqliteStorage(database));
-    const quiesce = { term: 1, leader: 1, index: lastIndex(storage), round: 7, absent: [3] };
+  it("is read back with its round and the absent peers", () => {
+    const storage = begun(memoryStorage());
+    const quiesce = { term: 1, leader: 1, index: lastIndex(storage), round: 7, absent: [3, 5] };
     storage.write(persist({ quiesce }));
     expect(storage.load()?.quiesceMark).toEqual(quiesce);
-    expect(database.sql.exec("SELECT sleep_round FROM node").one()).toEqual({ sleep_round: null });
+  });
+});
+
+describe("the table of entries", () => {
+  it("has its data last, so that reading other columns does not touch their pages", () => {
+    const database = new NodeDatabase();
+    begun(new SqliteStorage(database));
+    const last = "SELECT name FROM pragma_table_info('entries') ORDER BY cid DESC LIMIT 1";
+    expect(database.sql.exec(last).one()).toEqual({ name: "data" });
   });
 });
 
