@@ -1,5 +1,5 @@
 import { plainSettings } from "./state.ts";
-import type { AppendCommand, Batch, Command, CreateCommand } from "./types.ts";
+import type { AppendCommand, Batch, CreateCommand } from "./types.ts";
 
 type CreateParts = Partial<Omit<CreateCommand, "kind" | "name">>;
 type AppendParts = Partial<Omit<AppendCommand, "kind" | "name" | keyof Batch>>;
@@ -34,11 +34,4 @@ export function appendCommand(
   parts: AppendParts = {},
 ): AppendCommand {
   return { kind: "append", name, count, records, ...plainAppend, ...parts };
-}
-
-/** Completes a command of the previous version with the members that it did not have. */
-export function completedCommand(sent: Command): Command {
-  if (sent.kind === "create")
-    return createCommand(sent.name, { ...sent, settings: { ...plainSettings, ...sent.settings } });
-  return sent.kind === "append" ? appendCommand(sent.name, sent, sent) : sent;
 }

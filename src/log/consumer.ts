@@ -1,4 +1,3 @@
-import { LEASE_MS_MAX } from "./limits.ts";
 import type { Consumer, Lease } from "./outcome.ts";
 import { pack, toList, toNatural, toNullable, toPosition, toText, unpack } from "./packed.ts";
 import type { Document } from "./view.ts";
@@ -38,7 +37,6 @@ export function decodeConsumer(value: Uint8Array): StoredConsumer {
 }
 
 function toLease(value: unknown): Lease {
-  // The previous version does not say how long it lasts.
-  const [holder, until, ms = LEASE_MS_MAX] = toList(value);
+  const [holder, until, ms] = toList(value);
   return { holder: toText(holder), until: toNatural(until), ms: toNatural(ms) };
 }

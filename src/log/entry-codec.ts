@@ -13,7 +13,6 @@ import {
   unpack,
 } from "./packed.ts";
 import { fromProducer, toProducer } from "./producer-codec.ts";
-import { plainState } from "./state.ts";
 import { decodeLogState, encodeLogState } from "./state-codec.ts";
 import type {
   AlterEntry,
@@ -24,8 +23,8 @@ import type {
   DeleteEntry,
   DocumentEntry,
   LogEntry,
+  LogState,
   ProducerTuple,
-  Seq,
 } from "./types.ts";
 import { fromVolume, toVolume } from "./volume-codec.ts";
 
@@ -101,24 +100,20 @@ export function decodeLogEntry(data: Uint8Array): LogEntry {
   return decoders[kind](toNatural(time), fields);
 }
 
-/** The previous version stored only where a log began. */
-function toCreate(timestamp: number, [name, first, bytes, state, ...batch]: readonly unknown[]): CreateEntry {
-  const start = toPosition(first);
+function toCreate(timestamp: number, [name, start, bytes, state, ...batch]: readonly unknown[]): CreateEntry {
   return {
     kind: "create",
     timestamp,
     name: toText(name),
-    start,
-    bytes: toNullable(bytes, toNatural) ?? 0,
-    state: toState(state, start, timestamp),
+    start: toPosition(start),
+    bytes: toNatural(bytes),
+    state: toState(state),
     batch: toBatch(batch),
   };
 }
 
-/** The previous version did not count bytes: 4 fields, or 7 with a producer. */
 function toAppend(timestamp: number, fields: readonly unknown[]): AppendEntry {
-  const [log, start, count, records, ...rest] = fields;
-  const [bytes, ...producer] = rest.length % 3 === 0 ? [0, ...rest] : rest;
+  const [log, start, count, records, bytes, ...producer] = fields;
   return {
     kind: "append",
     timestamp,
@@ -131,16 +126,15 @@ function toAppend(timestamp: number, fields: readonly unknown[]): AppendEntry {
   };
 }
 
-function toDelete(timestamp: number, [name, log, tail, bytes, state]: readonly unknown[]): DeleteEntry {
-  const start = toPosition(tail);
+function toDelete(timestamp: number, [name, log, start, bytes, state]: readonly unknown[]): DeleteEntry {
   return {
     kind: "delete",
     timestamp,
     name: toText(name),
     log: toIndex(toNatural(log)),
-    start,
-    bytes: toNullable(bytes, toNatural) ?? 0,
-    state: toState(state, start, timestamp),
+    start: toPosition(start),
+    bytes: toNatural(bytes),
+    state: toState(state),
   };
 }
 
@@ -154,7 +148,7 @@ function toAlter(timestamp: number, fields: readonly unknown[]): AlterEntry {
     start: toPosition(start),
     bytes: toNatural(bytes),
     trims: toBoolean(trims),
-    state: decodeLogState(toBytes(state)),
+    state: toState(state),
     producer: toNullable<ProducerTuple>(producer, toProducer),
     batch: toBatch(batch),
   };
@@ -183,13 +177,12 @@ function toArchive(
     log: toIndex(toNatural(log)),
     start: toPosition(start),
     bytes: toNatural(bytes),
-    state: decodeLogState(toBytes(state)),
+    state: toState(state),
     volume: toVolume(volume),
   };
 }
 
-const toState = (value: unknown, start: Seq, timestamp: number) =>
-  value === undefined ? plainState(start, timestamp) : decodeLogState(toBytes(value));
+const toState = (value: unknown): LogState => decodeLogState(toBytes(value));
 
 function toBatch(fields: readonly unknown[]): Batch | null {
   const [count, records] = toList(fields);

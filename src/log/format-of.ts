@@ -1,23 +1,18 @@
 import { firstFormat } from "../raft/format.ts";
-import { isRule } from "./state.ts";
-import type { Command, LogEntry, LogState } from "./types.ts";
+import type { LogEntry } from "./types.ts";
+
+/** The format that brought each kind of entry. A new kind needs a new format. */
+const formats: Readonly<Record<LogEntry["kind"], number>> = {
+  create: firstFormat,
+  append: firstFormat,
+  delete: firstFormat,
+  alter: firstFormat,
+  document: firstFormat,
+  archive: firstFormat,
+};
 
 /**
- * The first format with logs that come from a backup, or have an archive. An older program would forget what such a log still lacks,
- * and where its old records are.
+ * The oldest format that can hold an entry: the cluster must allow it. An entry that uses a new field needs a new format too, if an
+ * older program must not ignore that field.
  */
-const withRestoredAndArchive = 3;
-
-/** The oldest format that can hold a log's state. */
-export function formatOfState({ restored, archived, start, archive }: LogState): number {
-  const isPlain = restored === null && archived === start && !isRule(archive);
-  return isPlain ? firstFormat : withRestoredAndArchive;
-}
-
-/** The oldest format that can hold an entry: the cluster must allow it. */
-export const formatOf = (entry: LogEntry): number =>
-  "state" in entry ? formatOfState(entry.state) : firstFormat;
-
-/** The oldest format whose programs know all of a command, and ignore nothing. */
-export const formatOfCommand = (command: Command): number =>
-  command.kind === "create" && isRule(command.settings.archive) ? withRestoredAndArchive : firstFormat;
+export const formatOf = (entry: LogEntry): number => formats[entry.kind];

@@ -1,40 +1,34 @@
-import { firstFormat } from "../raft/format.ts";
 import { toIndex } from "../raft/types.ts";
 import { CodecError } from "./codec-error.ts";
-import { formatOfState } from "./format-of.ts";
 import { pack, toBoolean, toList, toNatural, toNullable, toPosition, toText, unpack } from "./packed.ts";
 import { fromProducer, toProducer } from "./producer-codec.ts";
-import { archiveByDefault } from "./state.ts";
 import type { Ancestor, ArchiveRule, ChangeTimes, Fork, LogState, Restored, Retention } from "./types.ts";
 
-/** A log's state, as stored in its rows. Fields may be added at the end. */
+/** A log's state, as stored in its rows. */
 export function encodeLogState(state: LogState): Uint8Array {
   const { start, createdAt, earliest, closed, closedBy, fencingToken, writerSeq, fork } = state;
   const { beyond, trimmedBytes, contentType, retention, ttlSeconds, expiresAt } = state;
   const { restored, archived, archive, changedAt } = state;
-  const format = formatOfState(state);
-  const fields = [
+  const isAsCreated = Object.values(changedAt).every((at) => at === createdAt);
+  return pack([
     ...[start, createdAt, earliest, closed, closedBy && fromProducer(closedBy), fencingToken, writerSeq],
     ...[contentType, [retention.ageMs, retention.bytes, retention.records], ttlSeconds, expiresAt],
     fork && fromFork(fork),
     trimmedBytes,
     beyond,
-  ];
-  const later = [
     restored && [restored.from, restored.denseFrom, restored.until],
     archived,
     fromArchiveRule(archive),
-    [changedAt.life, changedAt.fencingToken, changedAt.settings],
-  ];
-  const isAsCreated = Object.values(changedAt).every((at) => at === createdAt);
-  return pack(format === firstFormat && isAsCreated ? fields : [...fields, ...later], format);
+    // Most logs never change, and three timestamps would almost double the size of their state.
+    isAsCreated ? null : [changedAt.life, changedAt.fencingToken, changedAt.settings],
+  ]);
 }
 
 /** Decodes what `encodeLogState` gave. Throws `CodecError`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
   const [start, createdAt, earliest, closed, closedBy, fencingToken, writerSeq, ...settings] = unpack(bytes);
-  const [contentType, retention, ttlSeconds, expiresAt, fork, ...later] = settings;
-  const [trimmedBytes, beyond, restored, archived, archive, changedAt] = later;
+  const [contentType, retention, ttlSeconds, expiresAt, fork, ...rest] = settings;
+  const [trimmedBytes, beyond, restored, archived, archive, changedAt] = rest;
   return {
     start: toPosition(start),
     createdAt: toNatural(createdAt),
@@ -51,9 +45,8 @@ export function decodeLogState(bytes: Uint8Array): LogState {
     trimmedBytes: toNatural(trimmedBytes),
     beyond: toPosition(beyond),
     restored: toNullable(restored, toRestored),
-    // The first format has no archive.
-    archived: toPosition(archived ?? start),
-    archive: toNullable(archive, toArchiveRule) ?? archiveByDefault,
+    archived: toPosition(archived),
+    archive: toArchiveRule(archive),
     changedAt: toChangeTimes(changedAt ?? [createdAt, createdAt, createdAt]),
   };
 }
@@ -103,8 +96,7 @@ function toFork(value: unknown): Fork {
 }
 
 function toRestored(value: unknown): Restored {
-  // The previous version does not say where the file ended.
-  const [from, denseFrom, until = null] = toList(value);
+  const [from, denseFrom, until] = toList(value);
   return {
     from: toText(from),
     denseFrom: toNullable(denseFrom, toPosition),

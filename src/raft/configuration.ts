@@ -117,18 +117,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
 
 /** Decodes what `encodeConfiguration` gave. The entry's checksum has been verified. */
 export function decodeConfiguration(data: Uint8Array): Configuration {
-  const stored: Partial<Configuration> = JSON.parse(new TextDecoder().decode(data));
-  invariant(stored.voters !== undefined, "a configuration entry holds no configuration");
-  return completed(stored, []);
-}
-
-/** A configuration of the previous version, which had only voters, and their regions by number. */
-export function completed(stored: Partial<Configuration>, regions: readonly string[]): Configuration {
-  const voters = stored.voters ?? [];
-  return {
-    ...initialConfiguration(regions),
-    nextId: Math.max(0, ...voters) + 1,
-    ...stored,
-    voters,
-  };
+  const configuration: Configuration = JSON.parse(new TextDecoder().decode(data));
+  invariant(Array.isArray(configuration.voters), "a configuration entry holds no configuration");
+  return configuration;
 }

@@ -4,8 +4,8 @@
  * back.
  */
 
-/** That of the first release, whose nodes don't say what they understand. */
-export const firstFormat = 2;
+/** The format that every program understands, and that a cluster begins with. */
+export const firstFormat = 1;
 
 /** The newest that this program understands. A release adds one at most. */
-export const newestFormat = 3;
+export const newestFormat = 1;

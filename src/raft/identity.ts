@@ -1,4 +1,4 @@
-import { type Configuration, completed, initialConfiguration } from "./configuration.ts";
+import { type Configuration, initialConfiguration } from "./configuration.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
 /** The identity of a node. Written once, when it becomes a node of its cluster. */
@@ -29,17 +29,6 @@ export function bootstrapIdentity(cluster: string, id: NodeId, regions: readonly
     configuration,
     configurationIndex: toIndex(0),
   };
-}
-
-/** The members that the previous version wrote: it had only voters, and never changed the members of the bootstrap. */
-export type PartialIdentity = Pick<Identity, "cluster" | "id" | "regions"> &
-  Partial<Identity> & { readonly configuration: Partial<Configuration> };
-
-/** A complete identity, even if the previous version wrote it. */
-export function completedIdentity(stored: PartialIdentity): Identity {
-  const region = stored.regions[stored.id - 1] ?? "";
-  const configuration = completed(stored.configuration, stored.regions);
-  return { region, configurationIndex: toIndex(0), ...stored, configuration };
 }
 
 /**

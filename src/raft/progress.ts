@@ -42,7 +42,7 @@ export interface Progress {
   hasReaders: boolean;
   /** The size of its storage, as it said last, bytes; 0: not known. */
   storageBytes: number;
-  /** The newest format of entries that it understands, as it said last. */
+  /** The newest format of entries that it understands, as it said last; the first until it has answered. */
   format: number;
   /** When it last answered in this term, or when the leader began to wait for it: at its election, or after a sleep, ms. */
   ackedAt: number;

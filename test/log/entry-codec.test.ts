@@ -6,7 +6,7 @@ import { pack } from "../../src/log/packed.ts";
 import { type LogEntry, type LogState, toSeq } from "../../src/log/types.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { deletedLog, madeLog } from "../storage/fixture.ts";
+import { madeLog } from "../storage/fixture.ts";
 
 const natural = fc.maxSafeNat();
 const seq = natural.map(toSeq);
@@ -84,16 +84,6 @@ describe("a log entry", () => {
     expect(decodeLogEntry(bytes)).toEqual(entry);
   });
 
-  it("of the previous version, without states and bytes, can still be read", () => {
-    const records = Uint8Array.of(1);
-    expect(decodeLogEntry(pack([0, 5, "a", 7]))).toEqual(madeLog("a", 7, 5));
-    const appended = { kind: "append", timestamp: 6, log: 1, start: 7, bytes: 0, count: 1, records };
-    expect(decodeLogEntry(pack([1, 6, 1, 7, 1, records]))).toEqual({ ...appended, producer: null });
-    const producer = { id: "p", epoch: 2, seq: 3 };
-    expect(decodeLogEntry(pack([1, 6, 1, 7, 1, records, "p", 2, 3]))).toEqual({ ...appended, producer });
-    expect(decodeLogEntry(pack([2, 8, "a", 1, 8]))).toEqual(deletedLog("a", toIndex(1), 8, 8));
-  });
-
   it("costs few bytes beyond its records", () => {
     const records = new Uint8Array(100);
     const entry = {
@@ -138,10 +128,7 @@ describe("a log entry", () => {
     expect(() => decodeLogEntry(bytes)).toThrow("is not known");
   });
 
-  it("has the first format, which the last release reads, unless it is about a restored log", () => {
-    const entry = madeLog("a", 0, 1);
-    const restored = { from: "file", denseFrom: toSeq(0), until: null };
-    const formats = [entry, { ...entry, state: { ...entry.state, restored } }].map(encodeLogEntry);
-    expect(formats.map((bytes) => bytes[1])).toEqual([2, 3]);
+  it("that creates a plain log is small", () => {
+    expect(encodeLogEntry(madeLog("a", 0, 1.7e12)).length).toBeLessThan(55);
   });
 });

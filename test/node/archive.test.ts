@@ -129,8 +129,7 @@ describe("old records", () => {
     expect([volumes, archived]).toEqual([2, 24]);
     // Rows go once their entry and another one are compacted.
     for (const command of [createCommand("b"), createCommand("c"), createCommand("d")]) cluster.do(command);
-    // One more allows entries of their format.
-    expect(cluster.rest().rows).toBe(volumes + (40 - archived) / 2 + 3 + 1);
+    expect(cluster.rest().rows).toBe(volumes + (40 - archived) / 2 + 3);
     expect(cluster.page("a")).toMatchObject({ from: 0, next: 40, tail: 40, complete: true });
   });
 

@@ -1,18 +1,17 @@
-import { describe, expect, it } from "vitest";
-import { toSeq } from "../../src/log/types.ts";
+import { describe, expect, it, vi } from "vitest";
+import type { LogEntry } from "../../src/log/types.ts";
 import { firstFormat, newestFormat } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { append, create, Leader } from "./leader.ts";
 
-const begin = { kind: "begin", start: toSeq(5), beyond: toSeq(0), createdAt: 10 } as const;
-const restore: Request = {
-  kind: "command",
-  command: {
-    ...{ kind: "restore", name: "b", from: "file" },
-    step: { ...begin, contentType: null, fork: null },
-  },
-};
+// The program of these tests is a later one, whose deletions need a second format.
+vi.mock("../../src/raft/format.ts", () => ({ firstFormat: 1, newestFormat: 2 }));
+vi.mock("../../src/log/format-of.ts", () => ({
+  formatOf: ({ kind }: LogEntry) => (kind === "delete" ? 2 : 1),
+}));
+
+const deletion: Request = { kind: "command", command: { kind: "delete", name: "a" } };
 
 /** Node 3 holds everything too. */
 function hearThird(leader: Leader, format: number): void {
@@ -21,22 +20,23 @@ function hearThird(leader: Leader, format: number): void {
   leader.hear({ type: "AppendEntriesAccepted", from: 3, to: 1, term, ...said, storageBytes: 0, format });
 }
 
-describe("while a node still runs the last release,", () => {
-  it("no log is restored, because that node would take an incomplete log for a whole one", () => {
+describe("while a node knows only the first format,", () => {
+  it("a command that needs the second is refused, and taken once the node knows it", () => {
     const leader = new Leader([1, 2, 3]);
+    leader.run(create);
     leader.acknowledge();
     hearThird(leader, firstFormat);
     const before = leader.node.status()?.lastIndex;
     const refused = { kind: "failure", reason: "upgrade-under-way" };
-    expect(leader.ask(restore)).toMatchObject([refused]);
+    expect(leader.ask(deletion)).toMatchObject([refused]);
     expect(leader.node.status()?.lastIndex).toBe(before);
 
     hearThird(leader, newestFormat);
-    const restored = leader.ask(restore);
+    const deleted = leader.ask(deletion);
     leader.host.flush();
     leader.acknowledge();
-    expect(restored).toMatchObject([{ kind: "outcome", outcome: { kind: "restored", tail: 5 } }]);
-    expect(leader.node.status()?.configuration.format).toBe(3);
+    expect(deleted).toMatchObject([{ kind: "outcome", outcome: { kind: "deleted" } }]);
+    expect(leader.node.status()?.configuration.format).toBe(newestFormat);
   });
 
   it("all that it knows goes on", () => {

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import {
   decodeConfiguration,
   encodeConfiguration,
@@ -11,9 +11,12 @@ import { Cluster, defaults } from "./harness/cluster.ts";
 import { between } from "./harness/messages.ts";
 import { TestNode } from "./harness/node.ts";
 
+// The program of these tests is a later one, which has added a format.
+vi.mock("../../src/raft/format.ts", () => ({ firstFormat: 1, newestFormat: 2 }));
+
 const refused = ["upgrade-under-way"];
 
-/** Node 1 leads, and has heard from all, but nodes of `old` have the last release. */
+/** Node 1 leads, and has heard from all, but nodes of `old` know only the first format. */
 function led(old: readonly NodeId[], size = 3, voters = size) {
   const cluster = new Cluster({ size, voters });
   const leader = cluster.elect(1);
@@ -41,7 +44,7 @@ describe("an entry of a newer format", () => {
     expect(formatsOf(leader)).toEqual(["noop", newestFormat, "command", "command"]);
   });
 
-  test("is refused, and nothing is written, while a member has the last release", () => {
+  test("is refused, and nothing is written, while a member knows only the first format", () => {
     const old = [3];
     const { leader, hear } = led(old);
     expect(leader.proposeIn(newestFormat, "a")).toEqual(refused);
@@ -60,7 +63,7 @@ describe("an entry of a newer format", () => {
     expect(leader.proposeIn(newestFormat, "a")).toEqual(refused);
   });
 
-  test("is refused while a learner has the last release", () => {
+  test("is refused while a learner knows only the first format", () => {
     const { leader, hear } = led([4], 4, 3);
     leader.change({ add: [4] });
     hear();
