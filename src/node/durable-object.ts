@@ -1,6 +1,6 @@
 import { DurableObject } from "cloudflare:workers";
 import { CodecError } from "../log/codec-error.ts";
-import { completedIdentity, type PartialIdentity } from "../raft/identity.ts";
+import type { Identity } from "../raft/identity.ts";
 import type { Message } from "../raft/messages.ts";
 import { softInvariants } from "../soft-invariant.ts";
 import { Ballast, isFullError } from "../storage/ballast.ts";
@@ -160,7 +160,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       case paths.status:
         return Response.json(this.#status());
       case paths.prepare:
-        return this.#prepare(await request.json<PartialIdentity>());
+        return this.#prepare(await request.json<Identity>());
       case paths.start:
         return Response.json(this.#run(() => this.#node.start()));
       case paths.socket:
@@ -242,11 +242,11 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return encodeReply({ answer, members, arrivedAt });
   }
 
-  #prepare(sent: PartialIdentity): Response {
+  #prepare(sent: Identity): Response {
     const name = `${sent.cluster}/${sent.id}`;
     if (this.ctx.id.name !== undefined && this.ctx.id.name !== name)
       return new Response(null, { status: 400 });
-    return Response.json(this.#run(() => this.#node.prepare(completedIdentity(sent))));
+    return Response.json(this.#run(() => this.#node.prepare(sent)));
   }
 
   /** The caller asks again if the object starts again. */

@@ -1,10 +1,7 @@
 import { CodecError } from "../log/codec-error.ts";
-import { completedCommand } from "../log/commands.ts";
-import { formatOfCommand } from "../log/format-of.ts";
 import { pack, toNatural, toNullable, unpack } from "../log/packed.ts";
 import { plainState } from "../log/state.ts";
 import { type LogState, type Seq, toSeq } from "../log/types.ts";
-import { firstFormat } from "../raft/format.ts";
 import { type Index, toIndex } from "../raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answer-of.ts";
 import {
@@ -30,14 +27,7 @@ export interface NodeCall {
 }
 
 /** Requests and answers travel as maps, so that a version can add a member and the previous one ignores it. */
-export const encodeCall = (call: NodeCall): Uint8Array => pack([call], formatOfRequest(call.request));
-
-/** A node that must not ignore a member can't read the request. */
-function formatOfRequest(request: Request): number {
-  if (request.kind === "command") return formatOfCommand(request.command);
-  const commands = request.kind === "commands" ? request.commands : [];
-  return Math.max(firstFormat, ...commands.map(formatOfCommand));
-}
+export const encodeCall = (call: NodeCall): Uint8Array => pack([call]);
 
 /** Decodes what `encodeCall` gave. Throws `CodecError`. */
 export function decodeCall(body: Uint8Array): NodeCall {
@@ -53,18 +43,7 @@ export function decodeCall(body: Uint8Array): NodeCall {
 /** A node must not accept a request that it can't serve. */
 function toRequest(request: Request): Request {
   if (!isKnown(request)) throw new CodecError("a request is of no known kind");
-  switch (request.kind) {
-    case "command":
-      return { ...request, command: completedCommand(request.command) };
-    case "commands":
-      return { ...request, commands: request.commands.map(completedCommand) };
-    case "read-index":
-    case "transfer":
-    case "members":
-    case "recover":
-    case "query":
-      return request;
-  }
+  return request;
 }
 
 /** A reply, and when its request came to the node, ms on the node's clock. */

@@ -1,6 +1,5 @@
-import { completed } from "../raft/configuration.ts";
 import { firstFormat } from "../raft/format.ts";
-import { completedIdentity, type PartialIdentity } from "../raft/identity.ts";
+import type { Identity } from "../raft/identity.ts";
 import type { HandOver, PeerStatus, Status } from "./status.ts";
 
 /** The members that the previous version's status has. */
@@ -9,7 +8,7 @@ type SentStatus = Partial<Omit<Status, "handedOver">> &
     Status,
     "phase" | "role" | "currentTerm" | "leader" | "commitIndex" | "lastIndex" | "corruptEntries"
   > & {
-    readonly identity: PartialIdentity;
+    readonly identity: Identity;
     readonly peers: readonly SentPeer[];
     readonly handedOver?: SentHandOver | null;
   };
@@ -35,12 +34,12 @@ const unsaidOfPeer = { part: "voter", caughtUp: true, mode: null, appendShare: 0
 export function decodeStatus(bytes: Uint8Array): Status | null {
   const sent: SentStatus | null = JSON.parse(new TextDecoder().decode(bytes));
   if (sent === null) return null;
-  const identity = completedIdentity(sent.identity);
+  const { identity } = sent;
   return {
     ...unsaid,
     ...sent,
     identity,
-    configuration: completed(sent.configuration ?? identity.configuration, identity.regions),
+    configuration: sent.configuration ?? identity.configuration,
     configurationIndex: sent.configurationIndex ?? identity.configurationIndex,
     handedOver: sent.handedOver ? { ...sent.handedOver, cause: sent.handedOver.cause ?? "writers" } : null,
     peers: sent.peers.map((peer) => ({ ...unsaidOfPeer, ...peer })),
