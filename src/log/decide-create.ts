@@ -2,6 +2,7 @@ import { answer, batchRefusal, type Decision, notBefore, propose, refuse } from 
 import { isHeld, lineageOf } from "./forks.ts";
 import { FORK_DEPTH_MAX } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
+import { slotOfLife } from "./slot.ts";
 import { isIncomplete, isOver, plainState } from "./state.ts";
 import { alteration } from "./subject.ts";
 import type {
@@ -98,7 +99,7 @@ function decideFork(
     return refuse({ reason: "content-type-mismatch", contentType: source.state.contentType });
   if (lineage.length > FORK_DEPTH_MAX) return refuse({ reason: "fork-too-deep", depthMax: FORK_DEPTH_MAX });
   const { sourceName, subOffset } = asked;
-  const fork = { source: source.id, sourceName, anchor, subOffset, lineage };
+  const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLife(source) };
   // The time of the source may lie in the future. Late commands are judged by this leader's clock.
   const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });

@@ -3,6 +3,7 @@ import { documentEntry } from "./decide-document.ts";
 import { answer, batchRefusal, type Decision, propose, refuse } from "./decision.ts";
 import { isHeld, lineageOf } from "./forks.ts";
 import type { Refusal } from "./outcome.ts";
+import { slotOfLife } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
 import { alteration, deletion, entryBase, type Subject, trimmed } from "./subject.ts";
 import {
@@ -97,7 +98,7 @@ function forked(
     ...own,
     earliest,
     restored: { from, denseFrom, until: null },
-    fork: { ...fork, source: source.id, lineage: lineageOf(source, own.start) },
+    fork: { ...fork, source: source.id, lineage: lineageOf(source, own.start), slot: slotOfLife(source) },
   };
 }
 

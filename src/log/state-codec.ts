@@ -80,18 +80,19 @@ function toRetention(value: unknown): Retention {
   return { ageMs, bytes, records };
 }
 
-function fromFork({ source, sourceName, anchor, subOffset, lineage }: Fork): readonly unknown[] {
-  return [source, sourceName, anchor, subOffset, lineage.map(({ log, until }) => [log, until])];
+function fromFork({ source, sourceName, anchor, subOffset, lineage, slot }: Fork): readonly unknown[] {
+  return [source, sourceName, anchor, subOffset, lineage.map(({ log, until }) => [log, until]), slot];
 }
 
 function toFork(value: unknown): Fork {
-  const [source, sourceName, anchor, subOffset, lineage] = toList(value);
+  const [source, sourceName, anchor, subOffset, lineage, slot] = toList(value);
   return {
     source: toIndex(toNatural(source)),
     sourceName: toText(sourceName),
     anchor: toPosition(anchor),
     subOffset: toNatural(subOffset),
     lineage: toList(lineage).map(toAncestor),
+    slot: toNatural(slot),
   };
 }
 

@@ -102,6 +102,8 @@ export interface Fork {
   readonly subOffset: number;
   /** The source's own sources first, the source last. Each holds the records from where the one before ends. */
   readonly lineage: readonly Ancestor[];
+  /** The slot of the first of these logs: a family stays together. */
+  readonly slot: number;
 }
 
 export interface Ancestor {
@@ -252,7 +254,7 @@ export type RestoreStep = BeginStep | BatchStep | SkipStep | ConsumerStep | Fini
 export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdAt" | "contentType"> {
   readonly kind: "begin";
   /** Its source must come from the same file, and have the records before `start`. */
-  readonly fork: Omit<Fork, "source" | "lineage"> | null;
+  readonly fork: Omit<Fork, "source" | "lineage" | "slot"> | null;
   /** Old records can be archived while newer ones come. Undefined: as the cluster does it. */
   readonly archive?: ArchiveRule | undefined;
 }
@@ -368,6 +370,8 @@ export interface ArchiveEntry extends EntryBase {
 
 /** Whole batches of a log, in order and without a gap, as one object of the archive. */
 export interface Volume {
+  /** That of its log. */
+  readonly slot: number;
   /** The term of the leader that wrote it, and proposed the entry about it. */
   readonly term: Term;
   readonly from: Seq;

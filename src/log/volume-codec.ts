@@ -5,8 +5,8 @@ import { pack, toBytes, toList, toNatural, toPosition, unpack } from "./packed.t
 import { toSeq, type Volume, type VolumePart } from "./types.ts";
 
 /** The fields of a volume. */
-export function fromVolume({ term, from, until, bytes, timestamp, parts }: Volume): readonly unknown[] {
-  return [term, from, until, bytes, timestamp, parts.map(fromPart)];
+export function fromVolume({ term, from, until, bytes, timestamp, parts, slot }: Volume): readonly unknown[] {
+  return [term, from, until, bytes, timestamp, parts.map(fromPart), slot];
 }
 
 const fromPart = ({ until, timestamp, length, checksum }: VolumePart): readonly unknown[] => [
@@ -18,7 +18,7 @@ const fromPart = ({ until, timestamp, length, checksum }: VolumePart): readonly 
 
 /** Decodes what `fromVolume` gave. Throws `CodecError`. */
 export function toVolume(value: unknown): Volume {
-  const [term, from, until, bytes, timestamp, parts] = toList(value);
+  const [term, from, until, bytes, timestamp, parts, slot] = toList(value);
   return {
     term: toNatural(term),
     from: toPosition(from),
@@ -26,6 +26,7 @@ export function toVolume(value: unknown): Volume {
     bytes: toNatural(bytes),
     timestamp: toNatural(timestamp),
     parts: toList(parts).map(toPart),
+    slot: toNatural(slot),
   };
 }
 

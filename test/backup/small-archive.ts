@@ -1,5 +1,6 @@
 import { archival, nextVolume } from "../../src/log/archive.ts";
 import { concat } from "../../src/log/concat.ts";
+import { slotOfLife } from "../../src/log/slot.ts";
 import { toSeq, type Volume } from "../../src/log/types.ts";
 import { checksumOf, encodePart } from "../../src/log/volume-codec.ts";
 import { nameOf } from "../../src/log/volume-name.ts";
@@ -53,7 +54,8 @@ export class SmallArchive {
       };
     });
     const bytes = view.batchAt(life.id, until - 1)?.bytes ?? 0;
-    const volume: Volume = { term: 1, from, until, bytes, timestamp: parts.at(-1)?.timestamp ?? 0, parts };
+    const timestamp = parts.at(-1)?.timestamp ?? 0;
+    const volume: Volume = { slot: slotOfLife(life), term: 1, from, until, bytes, timestamp, parts };
     const entry = archival(life.id, volume, view, now);
     if (entry === null) throw new Error("the volume does not fit");
     this.#objects.set(nameOf(life.id, volume), concat(pieces));

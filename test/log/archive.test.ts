@@ -94,6 +94,12 @@ describe("the object of a volume", () => {
     expect(parseName("notes.txt")).toBeNull();
   });
 
+  it("has a name that begins with its slot, and then its log", () => {
+    const name = nameOf(log, { ...volumeOf(4, 8, 3), slot: 0xab });
+    expect(name).toMatch(/^00ab\/0000000000000001\/0000000000000004-0000000000000008-3-[0-9a-f]+$/);
+    expect(parseName(name.slice("00ab/".length))).toBeNull();
+  });
+
   /** As the committed entries say, the last of them of `term`. */
   const judged = (storage: Storage, volume: Volume, term: number, of = log) =>
     isObsolete(nameOf(of, volume), storage.view(everything), lastIndex(storage), term);

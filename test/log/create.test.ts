@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/commands.ts";
 import { decide } from "../../src/log/decide.ts";
 import { FORK_DEPTH_MAX } from "../../src/log/limits.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { keepAll, plainSettings } from "../../src/log/state.ts";
 import type { Command, CreateCommand, Settings } from "../../src/log/types.ts";
 import { appendTo, begun, everything, forkOf, run } from "../storage/fixture.ts";
@@ -91,6 +92,12 @@ describe("a fork", () => {
       { log: 1, until: 3 },
       { log: 4, until: 7 },
     ]);
+  });
+
+  it("of a fork has the slot of the first of its sources", () => {
+    const inFamily = { entry: { state: { fork: { slot: slotOf("a") } } } };
+    expect(decideAfter(source, forkOf("a", "f", 3))).toMatchObject(inFamily);
+    expect(decideAfter([...source, forkOf("a", "f", 3)], forkOf("f", "g", 3))).toMatchObject(inFamily);
   });
 
   it("needs a source that exists, a position within it, and its media type", () => {

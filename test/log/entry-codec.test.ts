@@ -41,6 +41,7 @@ const state: fc.Arbitrary<LogState> = fc.record({
       anchor: seq,
       subOffset: natural,
       lineage: fc.array(fc.record({ log: index, until: seq })),
+      slot: natural,
     }),
   ),
   restored: fc.option(fc.record({ from: text, denseFrom: fc.option(seq), until: fc.option(seq) })),
@@ -49,7 +50,7 @@ const state: fc.Arbitrary<LogState> = fc.record({
 
 const part = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
 const volume = fc.record({
-  ...{ term: natural, from: seq, until: seq, bytes: natural, timestamp: natural },
+  ...{ slot: natural, term: natural, from: seq, until: seq, bytes: natural, timestamp: natural },
   parts: fc.array(part),
 });
 

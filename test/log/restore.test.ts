@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/commands.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { plainSettings, plainState } from "../../src/log/state.ts";
 import {
   type BatchStep,
@@ -189,7 +190,9 @@ describe("a log that is restored", () => {
     expect(decideAfter([createCommand("a"), appendTo("a", { count: 9 })], fork(6))).toEqual(missing);
     expect(decideAfter(begun, fork(8))).toEqual(refused({ reason: "beyond-tail", tail: toSeq(7) }));
     expect(decideAfter(begun, fork(6))).toMatchObject({
-      entry: { state: { earliest: 5, fork: { source: 1, lineage: [{ log: 1, until: 6 }] } } },
+      entry: {
+        state: { earliest: 5, fork: { source: 1, lineage: [{ log: 1, until: 6 }], slot: slotOf("a") } },
+      },
     });
   });
 

@@ -1,5 +1,6 @@
 import { archival } from "../../src/log/archive.ts";
 import { createCommand } from "../../src/log/commands.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { type Command, toSeq, type Volume } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
@@ -19,7 +20,8 @@ export function fill<T extends Storage>(storage: T, create: Command = createComm
 export const volumeOf = (from: number, until: number, term = 1): Volume => {
   const [end, timestamp] = [toSeq(until), 5 * until];
   const parts = [{ until: end, timestamp, length: 9, checksum: 7 }];
-  return { term, from: toSeq(from), until: end, bytes: (until / 2) * batchBytes, timestamp, parts };
+  const bytes = (until / 2) * batchBytes;
+  return { slot: slotOf("a"), term, from: toSeq(from), until: end, bytes, timestamp, parts };
 };
 
 /** Writes the entry about a volume of that log. False: it is refused. */

@@ -1,6 +1,7 @@
 import { archival, nextVolume } from "../../log/archive.ts";
 import { concat } from "../../log/concat.ts";
 import type { Span } from "../../log/seek.ts";
+import { slotOfLife } from "../../log/slot.ts";
 import {
   type ArchiveRule,
   type LogEntry,
@@ -56,8 +57,13 @@ export interface ArchiveParts {
   readonly now: () => number;
 }
 
+/** The batches of a volume that is due, and the slot of their log. */
+interface Due extends Span {
+  readonly slot: number;
+}
+
 /** A volume that is being made. */
-interface Draft extends Span {
+interface Draft extends Due {
   readonly term: Term;
   readonly upTo: Index;
   readonly parts: VolumePart[];
@@ -112,7 +118,7 @@ export class Archiver {
   }
 
   /** The next batches to archive. Logs with many of them take turns. */
-  #next(upTo: Index): Span | null {
+  #next(upTo: Index): Due | null {
     const view = this.#parts.storage.view(upTo);
     if (this.#parts.now() >= this.#lookAt) this.#look(view, upTo);
     for (const name of this.#due) {
@@ -136,11 +142,12 @@ export class Archiver {
     this.#after = names.length < turns ? null : (names.at(-1) ?? null);
   }
 
-  #spanOf(name: string, view: LogView): Span | null {
+  #spanOf(name: string, view: LogView): Due | null {
     const life = view.life(name);
     if (life === null || life.deleted) return null;
     const subject = { life, tail: view.tail(life.id), view, now: this.#parts.host.now() };
-    return nextVolume(subject, this.#options.rule, this.#options.volumeBytes);
+    const span = nextVolume(subject, this.#options.rule, this.#options.volumeBytes);
+    return span && { ...span, slot: slotOfLife(life) };
   }
 
   /** Adds one part after the other, so that no request waits for all of them. */
@@ -172,11 +179,11 @@ export class Archiver {
     else this.#write({ ...draft, until: toSeq(Math.min(end, until)) });
   }
 
-  #write({ log, from, until, term, upTo, parts, pieces }: Draft): void {
+  #write({ slot, log, from, until, term, upTo, parts, pieces }: Draft): void {
     const { storage, store } = this.#parts;
     const bytes = storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
     const timestamp = parts.at(-1)?.timestamp ?? 0;
-    const volume = { term, from: toSeq(from), until: toSeq(until), bytes, timestamp, parts };
+    const volume = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, parts };
     store.put(nameOf(log, volume), concat(pieces), () => this.#verify(log, volume, 0, 0));
   }
 

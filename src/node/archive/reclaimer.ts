@@ -1,7 +1,8 @@
 import { isObsolete } from "../../log/archive.ts";
+import { SLOTS, slotOfLife } from "../../log/slot.ts";
 import type { LogId } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
-import { folderOf } from "../../log/volume-name.ts";
+import { folderOf, folderOfSlot } from "../../log/volume-name.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import type { Notes } from "../notes.ts";
 import type { ArchiveOptions, ArchiveParts } from "./archiver.ts";
@@ -53,7 +54,7 @@ export class Reclaimer {
     const now = this.#parts.now();
     if (now >= this.#patrolAt) {
       this.#patrolAt = now + this.#options.patrolMs;
-      this.#patrol ??= folderOf(toIndex(Math.floor(this.#parts.host.random() * commitIndex)));
+      this.#patrol ??= folderOfSlot(Math.floor(this.#parts.host.random() * SLOTS));
       this.#places.add(this.#patrol);
     }
     if (!this.#isBusy && now >= this.#dueAt) this.#goOn();
@@ -66,7 +67,7 @@ export class Reclaimer {
     const { storage } = this.#parts;
     const view = storage.view(upTo);
     for (const log of storage.freed(after, upTo))
-      for (const holder of holdersOf(log, view)) this.#places.add(folderOf(holder));
+      for (const folder of foldersOf(log, view)) this.#places.add(folder);
   }
 
   #goOn(): void {
@@ -119,11 +120,11 @@ export class Reclaimer {
   }
 }
 
-/** The logs with volumes that hold records of a log: itself, and its sources. */
-function holdersOf(log: LogId, view: LogView): readonly LogId[] {
+/** The folders with volumes that hold records of a log: its own, and those of its sources. A patrol finds those of lives without rows. */
+function foldersOf(log: LogId, view: LogView): readonly string[] {
   const sources = view.lifeOf(log)?.state.fork?.lineage ?? [];
-  return [log, ...sources.map((source) => source.log)].filter((holder) => {
-    const state = view.lifeOf(holder)?.state;
-    return state !== undefined && state.archived > state.start;
+  return [log, ...sources.map((source) => source.log)].flatMap((holder) => {
+    const life = view.lifeOf(holder);
+    return life !== null && life.state.archived > life.state.start ? folderOf(slotOfLife(life), holder) : [];
   });
 }

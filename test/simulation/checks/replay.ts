@@ -105,6 +105,8 @@ export class Replay {
     const records = (source ?? old)?.records.slice(0, start) ?? [];
     records.length = start;
     const life = new ReplayedLife({ id: index, name, source, state, records, madeAt });
+    require(source === null || state.fork?.slot === life.slot, "replay", () =>
+      `entry ${index} takes ${name} out of the slot of its family`);
     this.names.set(name, [...lives, life]);
     this.#lives.set(index, life);
     return life;
@@ -163,6 +165,7 @@ export class Replay {
     const isWhole = from === life.state.start || life.batches.some(({ end }) => end === from);
     const isRight = volume.timestamp === last?.timestamp && volume.bytes === life.bytesBefore(until);
     require(isNext && isWhole && isRight, "archive", () => `entry ${index} archives [${from}, ${until})`);
+    require(volume.slot === life.slot, "archive", () => `entry ${index} has a volume in another slot`);
     life.state = { ...life.state, archived: until };
     this.#alter(index, life, state);
     life.volumes.push({ index, volume });

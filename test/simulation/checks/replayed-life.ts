@@ -1,3 +1,4 @@
+import { slotOf } from "../../../src/log/slot.ts";
 import type { LogState, Volume } from "../../../src/log/types.ts";
 import type { Index } from "../../../src/raft/types.ts";
 
@@ -44,6 +45,7 @@ export class ReplayedLife {
   readonly id: Index;
   readonly name: string;
   readonly source: ReplayedLife | null;
+  readonly slot: number;
   readonly forks: ReplayedLife[] = [];
   /** By sequence number. A fork has copies of its source's records. */
   readonly records: number[];
@@ -68,6 +70,7 @@ export class ReplayedLife {
 
   constructor({ id, name, source, state, records, madeAt }: Beginning) {
     this.madeAt = madeAt;
+    this.slot = source?.slot ?? slotOf(name);
     this.id = id;
     this.name = name;
     this.source = source;

@@ -55,6 +55,13 @@ export const logMutants: readonly Mutant[] = [
     fault: "",
   },
   {
+    name: "a fork leaves the slot of its family",
+    suits: hasForks,
+    file: "src/log/decide-create.ts",
+    original: "slot: slotOfLife(source) };",
+    fault: "slot: slotOfLife({ ...source, name: command.name }) };",
+  },
+  {
     name: "a fork shows what its source appended later",
     suits: hasForks,
     file: "src/node/spans.ts",
