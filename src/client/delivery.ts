@@ -80,7 +80,7 @@ export class Delivery {
     const { connection, name: log } = home;
     const startedAt = performance.now();
     if (webSocketOf(connection.options) === null || startedAt < this.#sessionAfter) return;
-    const socket = await Socket.to<SessionAnswer>(connection, "sessions", {}, signal).catch(() => null);
+    const socket = await Socket.to<SessionAnswer>(connection, "sessions", { log }, signal).catch(() => null);
     if (socket !== null) {
       const stored = (appended: Appended): void => this.#stored(appended);
       this.#session = new AppendSession({ socket, log, backlog, numbering, stored });

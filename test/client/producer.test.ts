@@ -51,6 +51,12 @@ describe("a producer", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  it("names its log when it opens a session", async () => {
+    const { server, log } = scene();
+    await append(log.producer(), 1);
+    expect(server.opened).toEqual(["wss://log.test/v1/sessions?log=orders"]);
+  });
+
   it("counts a batch's bytes, and sends a long record alone, over HTTP if no session takes it", async () => {
     const { server, log } = scene();
     const producer = log.producer({ batchBytes: 100 });

@@ -26,6 +26,8 @@ export class UnluckyServer {
   luck: Luck[] = [];
   /** All appends that arrived, and how. */
   readonly arrived: (Append & { readonly way: "session" | "http" })[] = [];
+  /** The addresses of all sessions. */
+  readonly opened: string[] = [];
   /** Appends of a session that had no answer yet, at most. */
   underWayMax = 0;
   #late: { readonly append: Append; readonly at: number }[] = [];
@@ -34,8 +36,9 @@ export class UnluckyServer {
   connect(options: Partial<TimberlineOptions> = {}): Timberline {
     const server = this;
     const socket = class extends FakeSocket {
-      constructor() {
+      constructor(url: string) {
         super(server);
+        server.opened.push(url);
       }
     };
     return new Timberline({

@@ -3,7 +3,7 @@ import { assertAllowed, authenticate, type Grant } from "../../http/auth.ts";
 import { credentialOfFollower } from "../../http/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { accessTokenQuery } from "../../http/parameters.ts";
+import { accessTokenQuery, logName } from "../../http/parameters.ts";
 import { scopeParams } from "../../http/path-parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
@@ -21,6 +21,12 @@ import { messageDocs } from "./message-docs.ts";
 /** How long to look for a node for the session, ms. */
 const openTimeoutMs = 10_000;
 
+/** A cluster is one Raft group, so every log leads to the same nodes. Clients name it for the day when there are more (decision 23). */
+const sessionLog = logName.optional().openapi({
+  description:
+    "A log that the session is for; it need not exist. Today a session reaches all logs of its cluster. A later version may refuse logs of another Raft group than this one's.",
+});
+
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
 export function openSessionRoute(routes: Routes, api: Api, scope: Scope): void {
   const operation = {
@@ -33,7 +39,7 @@ export function openSessionRoute(routes: Routes, api: Api, scope: Scope): void {
     security: [{ bearer: ["read", "append"] }],
     problems: ["upgrade-required"] as const,
     params: scopeParams(scope),
-    query: z.strictObject(accessTokenQuery),
+    query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
     responses: { 101: { description: "The session has begun." }, ...errorResponses },
   };
   serve(routes, operation, (c) => openSession(c, api));

@@ -35,6 +35,12 @@ describe("a session", () => {
     );
   });
 
+  test("may name a log that it is for, which need not exist", async () => {
+    expect((await open("/v1/sessions?log=new%2Forders~eu")).status).toBe(101);
+    for (const name of ["", "_clusters", "a%20b"])
+      expect(await refused(`/v1/sessions?log=${name}`)).toMatchObject(problem(400, "invalid-request"));
+  });
+
   test("is a WebSocket, and nothing else", async () => {
     const answer = await api.send("GET", "/v1/sessions");
     expect(answer).toMatchObject(problem(426, "upgrade-required"));
