@@ -83,10 +83,10 @@ async function* received(
   } catch (error) {
     // It is asked to go on beyond its end.
     if (destination.after > 0 && isProblem(error, "invalid-request")) throw beganAsAnother();
-    const isOther = error instanceof BackupError && error.fault === "other";
+    const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
     const isStrange = !isKnown && destination.head === null && !isPassing(error);
-    if (isStrange || isRefusal(error) || isOther) throw error;
+    if (isStrange || isRefusal(error) || isFinal) throw error;
     onLost(error);
   }
 }

@@ -1,5 +1,6 @@
 import { CodecError } from "../log/codec-error.ts";
 import { pack, toList, toNatural, toText, unpack } from "../log/packed.ts";
+import { SLOTS } from "../log/slot.ts";
 import { isIntact } from "../raft/entry.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { fromEntry, toEntry } from "../transport/message-codec.ts";
@@ -10,7 +11,10 @@ import { frame, framesOf } from "./frames.ts";
 const backupVersion = 2;
 const mark = "timberline-backup";
 
-/** A backup is a head, rows in their order with the archived ones between them, and an end. Each is a frame. */
+/**
+ * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). This version writes and reads lists of one.
+ * A group is a head, rows in their order with the archived ones between them, and an end with its moment and its range. Each is a frame.
+ */
 export type Part = Head | Rows | Archived | End;
 
 export interface Head {
@@ -61,7 +65,7 @@ function fieldsOf(part: Part): readonly unknown[] {
     case "archived":
       return ["archived", part.entries.map(fromEntry)];
     case "end":
-      return ["end", part.index, part.at];
+      return ["end", part.index, part.at, 0, SLOTS];
   }
 }
 
@@ -161,6 +165,11 @@ function toIntact(row: unknown): Entry {
   return entry;
 }
 
-function toEnd([index, at]: readonly unknown[]): End {
+function toEnd([index, at, fromSlot, untilSlot]: readonly unknown[]): End {
+  if (toNatural(fromSlot) !== 0 || toNatural(untilSlot) !== SLOTS)
+    throw new BackupError(
+      "newer",
+      "It has several Raft groups: use the version of Timberline that wrote it.",
+    );
   return { kind: "end", index: toIndex(toNatural(index)), at: toNatural(at) };
 }

@@ -3,9 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { download } from "../../src/backup/download.ts";
+import { frame } from "../../src/backup/frames.ts";
 import { encodePart, type Part } from "../../src/backup/parts.ts";
 import { BackupFile } from "../../src/cli/backup/backup-file.ts";
 import { Connection } from "../../src/client/connection.ts";
+import { pack } from "../../src/log/packed.ts";
 import { toIndex } from "../../src/raft/types.ts";
 
 let directory: string;
@@ -112,6 +114,15 @@ test("a disk that fails is no lost connection", async () => {
 test("a refusal is told at once", async () => {
   const cluster = clusterOf([forbidden()], []);
   await expect(download(cluster, "main", await open())).rejects.toThrow("forbidden: No.");
+});
+
+test("a backup of several groups is refused, and not asked for again", async () => {
+  const asked: string[] = [];
+  const half = new Response(new Blob([encodePart(head()), frame(pack(["end", 0, 5, 0, 0x8000]))]));
+  const file = await open();
+  await expect(download(clusterOf([half], asked), "main", file)).rejects.toThrow("several Raft groups");
+  expect(asked).toEqual(["0"]);
+  await file.close();
 });
 
 test("a first backup goes on if its connection breaks", async () => {

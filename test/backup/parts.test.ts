@@ -3,6 +3,7 @@ import { frame } from "../../src/backup/frames.ts";
 import { encodePart, type Part, partsOf } from "../../src/backup/parts.ts";
 import { createCommand } from "../../src/log/commands.ts";
 import { pack } from "../../src/log/packed.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { appendTo, begun, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
 import { backUp, inPieces } from "./rounds.ts";
@@ -69,6 +70,19 @@ it("one that goes on from another is read after that one alone", async () => {
   const [, rows] = await all(partsOf(inPieces(parts)));
   const reached = rows?.kind === "rows" ? rows.upTo : null;
   expect(await all(partsOf(inPieces([bytes]), reached))).toHaveLength(3);
+});
+
+it("the end of a group has its moment and its slots, and a backup of several groups is refused", async () => {
+  const endOf = (fromSlot: number, untilSlot: number) => frame(pack(["end", 0, 5, fromSlot, untilSlot]));
+  expect(encodePart({ kind: "end", index: toIndex(0), at: 5 })).toEqual(endOf(0, 0x1_0000));
+  for (const groups of [
+    [head, endOf(0, 0x8000), head, endOf(0x8000, 0x1_0000)],
+    [head, endOf(0x8000, 0x1_0000)],
+  ])
+    await expect(all(partsOf(inPieces(groups)))).rejects.toMatchObject({
+      fault: "newer",
+      message: expect.stringContaining("several Raft groups"),
+    });
 });
 
 it("other files, and backups of a later version, are told apart", async () => {
