@@ -6,14 +6,15 @@ import { fileURLToPath } from "node:url";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import { Timberline } from "../src/client/timberline.ts";
 import { withCluster } from "../src/local/cluster.ts";
+import { startDocsSite } from "../test/browser/docs-site.ts";
 import { buildPage } from "./build-page.ts";
 import { runProgram } from "./options.ts";
 import { fillShop, sell } from "./screenshots/shop.ts";
 
 const USAGE = `Usage: npm run screenshots
 
-Takes the pictures of the page that README and docs show, in light and dark, and writes them to docs/images. It starts a local
-cluster with the logs of a small shop, and needs Chromium at /usr/bin/chromium.`;
+Takes the pictures of the page and of the simulation that README and docs show, in light and dark, and writes them to docs/images.
+It starts a local cluster with the logs of a small shop, builds the site, and needs Chromium at /usr/bin/chromium.`;
 
 const images = fileURLToPath(new URL("../docs/images/", import.meta.url));
 
@@ -23,12 +24,12 @@ const redrawnMs = 2_500;
 
 interface Picture {
   readonly name: string;
-  readonly view: string;
   /** What must be on it. */
   readonly shows: (page: Page) => Locator;
 }
 
-const pictures: readonly Picture[] = [
+/** The pictures of the page, each with its part of the address. */
+const pictures: readonly (Picture & { readonly view: string })[] = [
   { name: "cluster", view: "cluster", shows: (page: Page) => page.getByRole("table").first() },
   {
     name: "logs",
@@ -41,11 +42,6 @@ const pictures: readonly Picture[] = [
     shows: (page: Page) => page.locator(".records li").nth(120),
   },
   { name: "rates", view: "rates", shows: (page: Page) => page.locator("canvas").first() },
-  {
-    name: "how-it-works",
-    view: "understand",
-    shows: (page: Page) => page.getByRole("button", { name: "Play" }),
-  },
 ];
 
 await runProgram(USAGE, async () => {
@@ -55,6 +51,7 @@ await runProgram(USAGE, async () => {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
   try {
     await withCluster({ data, nodes: 5, port: 0 }, ({ url }) => takePictures(browser, url));
+    await takeSimulation(browser);
   } finally {
     await browser.close();
     await rm(data, { recursive: true });
@@ -76,6 +73,16 @@ async function takePictures(browser: Browser, url: string): Promise<void> {
   } finally {
     closing.abort();
     await selling;
+  }
+}
+
+async function takeSimulation(browser: Browser): Promise<void> {
+  const site = await startDocsSite();
+  try {
+    const page = await open(browser, `${site.url}/docs/explanation/simulation.html`);
+    await take(page, { name: "simulation", shows: () => page.getByRole("button", { name: "Play" }) });
+  } finally {
+    await site.stop();
   }
 }
 

@@ -12,7 +12,7 @@ buildPage();
 
 const projects = [
   "tsconfig.json",
-  ...globSync("{site,{src,scripts,examples,test}/**}/tsconfig.json").sort(),
+  ...globSync("{site,site/simulation,{src,scripts,examples,test}/**}/tsconfig.json").sort(),
 ].map((path) => {
   const shown = execFileSync("tsc", ["-p", path, "--showConfig"], { encoding: "utf8" });
   const { compilerOptions, files }: { compilerOptions: object; files: string[] } = JSON.parse(shown);

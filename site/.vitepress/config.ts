@@ -21,6 +21,12 @@ export default defineConfig({
   outDir: "dist",
   cacheDir: "../node_modules/.vitepress",
   markdown: { config: readmeLinks },
+  vite: {
+    esbuild: {
+      // For the simulation. A string keeps VitePress's older esbuild from reading tsconfig.json, whose target it does not know.
+      tsconfigRaw: JSON.stringify({ compilerOptions: { jsx: "react-jsx", jsxImportSource: "preact" } }),
+    },
+  },
   themeConfig: {
     nav: [{ text: "Documentation", link: "/docs/" }, ...types],
     // The pages of types lead to each other.

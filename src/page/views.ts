@@ -11,12 +11,6 @@ export const views: readonly [View, ...View[]] = [
   { name: "rates", title: "Rates", load: async () => (await import("./rates/rates.tsx")).Rates },
   { name: "tenants", title: "Tenants", load: async () => (await import("./tenants.tsx")).Tenants },
   {
-    name: "understand",
-    title: "How it works",
-    isPublic: true,
-    load: async () => (await import("./understand/understand.tsx")).Understand,
-  },
-  {
     name: "incidents",
     title: "Incidents",
     isPublic: true,

@@ -41,8 +41,6 @@ const places: readonly (readonly [address: string, shows: string, dialogs: reado
   ],
   ["rates", "figure li", []],
   ["tenants", "tbody button", ["Set limits"]],
-  ["understand", ".stage", []],
-  ["understand/free", ".stage", []],
   ["incidents", ".guide h2", []],
 ];
 

@@ -60,11 +60,11 @@ test("the page offers only what the token allows", async () => {
   expect(await changesOf(["read", "append"])).toEqual(["Fence …", "Close the log …", "Append a record"]);
 });
 
-test("how it works is told without a token", async () => {
+test("the guide for incidents is shown without a token", async () => {
   const { page } = await browser.open(cluster.url);
   await page.getByLabel("Token", { exact: true }).waitFor();
-  await page.getByRole("link", { name: "How it works" }).click();
-  await page.getByRole("button", { name: "Play" }).waitFor();
+  await page.goto(`${cluster.url}/#/incidents`);
+  await page.locator(".guide h2").first().waitFor();
   await page.close();
 });
 

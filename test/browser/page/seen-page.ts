@@ -17,13 +17,13 @@ export async function openView(browser: Chromium, cluster: string, view: string)
   return opened;
 }
 
-/** What holds of each view at any time: axe has no findings, in light and dark, and nothing went wrong on the console. */
-export async function expectSound({ page, errors }: OpenPage): Promise<void> {
+/** What holds of each view at any time: axe has no findings `within` it, in light and dark, and the console has no errors. */
+export async function expectSound({ page, errors }: OpenPage, within = "html"): Promise<void> {
   // Not as a script of the page, which its policy forbids.
   await page.evaluate(axe.source);
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme });
-    const { violations } = (await page.evaluate("axe.run()")) as AxeResults;
+    const { violations } = (await page.evaluate(`axe.run("${within}")`)) as AxeResults;
     const findings = violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html)]);
     expect(findings, colorScheme).toEqual([]);
   }

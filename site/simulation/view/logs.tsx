@@ -1,4 +1,4 @@
-import type { Entry } from "../../../raft/types.ts";
+import type { Entry } from "../../../src/raft/types.ts";
 import type { Action } from "../world/action.ts";
 import type { Client } from "../world/client.ts";
 import { textOf } from "../world/records.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../raft/types.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 
 /** What a visitor, or a story, does to the world. */
 export type Action =

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../raft/types.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { Action } from "../world/action.ts";
 import { textOf } from "../world/records.ts";
 import type { World } from "../world/world.ts";

@@ -1,5 +1,5 @@
-import type { RaftEvent, VoteRefusal } from "../../../raft/trace.ts";
-import type { Entry, NodeId } from "../../../raft/types.ts";
+import type { RaftEvent, VoteRefusal } from "../../../src/raft/trace.ts";
+import type { Entry, NodeId } from "../../../src/raft/types.ts";
 import type { Action } from "./action.ts";
 import { CLIENT } from "./mail.ts";
 import { textOf } from "./records.ts";

@@ -1,7 +1,7 @@
-import { encodeLogEntry } from "../../../log/entry-codec.ts";
-import type { Outcome } from "../../../log/outcome.ts";
-import type { Raft } from "../../../raft/raft.ts";
-import type { Entry } from "../../../raft/types.ts";
+import { encodeLogEntry } from "../../../src/log/entry-codec.ts";
+import type { Outcome } from "../../../src/log/outcome.ts";
+import type { Raft } from "../../../src/raft/raft.ts";
+import type { Entry } from "../../../src/raft/types.ts";
 import type { AppendRequest, Reply } from "./mail.ts";
 import { decideRecord } from "./records.ts";
 import type { Waiting } from "./waiting.ts";

@@ -1,14 +1,22 @@
-import { expect, test } from "vitest";
-import { useCluster } from "../../cluster/local-cluster.ts";
-import { useChromium } from "../chromium.ts";
-import { expectSound, openView } from "./seen-page.ts";
+import { afterAll, expect, test } from "vitest";
+import { type OpenPage, useChromium } from "./chromium.ts";
+import { startDocsSite } from "./docs-site.ts";
+import { expectInSight, expectSound } from "./page/seen-page.ts";
 
-const cluster = useCluster();
+const site = await startDocsSite();
+afterAll(site.stop);
 const browser = useChromium();
 
-test("a deep link opens a story, which plays to its end, and can be changed and set back", async () => {
-  const opened = await openView(browser, cluster.url, "understand/on-itself-alone");
+async function openStory(id: string): Promise<OpenPage> {
+  const opened = await browser.open(`${site.url}/docs/explanation/simulation.html#/${id}`);
+  await opened.page.waitForSelector(".stage");
+  return opened;
+}
+
+test("a link in the docs opens a story, which plays to its end, and can be changed and set back", async () => {
+  const opened = await browser.open(`${site.url}/docs/explanation/leader-death.html`);
   const { page } = opened;
+  await page.getByRole("link", { name: "with the record on itself alone" }).click();
   const button = (name: string | RegExp) => page.getByRole("button", { name });
   const entries = (node: number) =>
     page.getByRole("list", { name: `Log of node ${node}` }).getByRole("listitem");
@@ -19,7 +27,7 @@ test("a deep link opens a story, which plays to its end, and can be changed and 
   await page.getByText("1 of 4").waitFor();
   expect(await entries(1).count()).toBe(3);
   expect(await entries(2).count()).toBe(2);
-  await expectSound(opened);
+  await expectSound(opened, "main");
 
   await button("Start node 1").click();
   await page.getByText("You have changed something").waitFor();
@@ -31,7 +39,7 @@ test("a deep link opens a story, which plays to its end, and can be changed and 
   await page.getByText("B is there once.").waitFor();
   expect(await entries(1).allTextContents()).toContainEqual(expect.stringMatching(/^B.*term 1, dropped$/));
   expect(await entries(2).last().textContent()).toMatch(/^B.*term 2, committed$/);
-  await expectSound(opened);
+  await expectSound(opened, "main");
 
   await page.getByRole("link", { name: "Next story" }).click();
   await page.getByRole("heading", { name: "The leader dies before its followers can answer" }).waitFor();
@@ -39,17 +47,16 @@ test("a deep link opens a story, which plays to its end, and can be changed and 
 });
 
 test("without motion, a story goes on from one stop to the next", async () => {
-  const opened = await openView(browser, cluster.url, "logs");
-  const { page } = opened;
+  const { page } = await browser.open(`${site.url}/docs/explanation/how-it-works.html`);
   await page.emulateMedia({ reducedMotion: "reduce" });
-  await page.getByRole("link", { name: "How it works" }).click();
+  await page.getByRole("main").getByRole("link", { name: "The simulation" }).click();
   await page.getByRole("button", { name: "Play" }).click();
   await page.getByRole("status").getByText("Node 1 has B on its disk").waitFor();
   await page.close();
 });
 
 test("links can be cut with the keyboard, also on a small screen", async () => {
-  const opened = await openView(browser, cluster.url, "understand/free");
+  const opened = await openStory("free");
   const { page } = opened;
   await page.setViewportSize({ width: 360, height: 740 });
   const name = "Link between node 1 and node 2";
@@ -58,6 +65,12 @@ test("links can be cut with the keyboard, also on a small screen", async () => {
   await page.getByText("all messages are lost from now on").waitFor();
   await page.getByRole("button", { name: "Pause" }).click();
   expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(360);
-  await expectSound(opened);
+  await expectSound(opened, "main");
+  await page.close();
+});
+
+test.for(["append", "free"])("the story %s has nothing that is out of sight, covered or cut", async (id) => {
+  const { page } = await openStory(id);
+  await expectInSight(page);
   await page.close();
 });

@@ -1,12 +1,12 @@
-import { appendCommand } from "../../../log/commands.ts";
-import { decideAppend } from "../../../log/decide-append.ts";
-import type { Decision } from "../../../log/decision.ts";
-import { decodeLogEntry } from "../../../log/entry-codec.ts";
-import { decodeRecords, encodeRecords } from "../../../log/records.ts";
-import { plainState } from "../../../log/state.ts";
-import { type AppendEntry, type ProducerTuple, toSeq } from "../../../log/types.ts";
-import type { Life, LogView, ProducerBatch, Tail } from "../../../log/view.ts";
-import { type Entry, toIndex } from "../../../raft/types.ts";
+import { appendCommand } from "../../../src/log/commands.ts";
+import { decideAppend } from "../../../src/log/decide-append.ts";
+import type { Decision } from "../../../src/log/decision.ts";
+import { decodeLogEntry } from "../../../src/log/entry-codec.ts";
+import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
+import { plainState } from "../../../src/log/state.ts";
+import { type AppendEntry, type ProducerTuple, toSeq } from "../../../src/log/types.ts";
+import type { Life, LogView, ProducerBatch, Tail } from "../../../src/log/view.ts";
+import { type Entry, toIndex } from "../../../src/raft/types.ts";
 
 /** The one log of this world. It was always there. */
 const life: Life = {

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../raft/types.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { Agenda } from "./agenda.ts";
 import { CLIENT, type Mail } from "./mail.ts";
 

@@ -1,6 +1,6 @@
-import type { ConfirmedRead } from "../../../raft/ready.ts";
-import type { State } from "../../../raft/state.ts";
-import type { Index } from "../../../raft/types.ts";
+import type { ConfirmedRead } from "../../../src/raft/ready.ts";
+import type { State } from "../../../src/raft/state.ts";
+import type { Index } from "../../../src/raft/types.ts";
 
 interface EntryWait {
   readonly index: Index;

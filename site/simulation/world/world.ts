@@ -1,5 +1,5 @@
-import type { RaftEvent } from "../../../raft/trace.ts";
-import type { Entry, NodeId, Options } from "../../../raft/types.ts";
+import type { RaftEvent } from "../../../src/raft/trace.ts";
+import type { Entry, NodeId, Options } from "../../../src/raft/types.ts";
 import type { Action } from "./action.ts";
 import { Agenda } from "./agenda.ts";
 import { Client } from "./client.ts";

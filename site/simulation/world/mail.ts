@@ -1,6 +1,6 @@
-import type { ProducerTuple, Seq } from "../../../log/types.ts";
-import type { Message } from "../../../raft/messages.ts";
-import type { NodeId } from "../../../raft/types.ts";
+import type { ProducerTuple, Seq } from "../../../src/log/types.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 
 /** Where the client is in the network. Nodes count from 1. */
 export const CLIENT = 0;

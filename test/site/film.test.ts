@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { Film } from "../../../src/page/understand/film.ts";
-import { deaths } from "../../../src/page/understand/stories/deaths.ts";
-import type { Story } from "../../../src/page/understand/stories/story.ts";
+import { Film } from "../../site/simulation/film.ts";
+import { deaths } from "../../site/simulation/stories/deaths.ts";
+import type { Story } from "../../site/simulation/stories/story.ts";
 
 const [, story] = deaths as [Story, Story];
 const LONG = 60_000;

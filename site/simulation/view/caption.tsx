@@ -19,7 +19,7 @@ export function Caption({ player, title, next }: CaptionProps) {
       ? story.intro
       : "You have changed something, so from here on it is your own story. See what happens.";
   return (
-    <header class="caption card">
+    <header class="caption">
       <h1 tabIndex={-1}>{title}</h1>
       <p role="status" class={isPlaying && !isOver ? "soft" : undefined}>
         {isLeft ? left : (story.beats[beatEnds.length - 1]?.text ?? story.intro)}

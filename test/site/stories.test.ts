@@ -1,9 +1,10 @@
+import { globSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { Film } from "../../../src/page/understand/film.ts";
-import type { Run } from "../../../src/page/understand/run.ts";
-import { deaths } from "../../../src/page/understand/stories/deaths.ts";
-import { stories } from "../../../src/page/understand/stories/stories.ts";
-import { textOf } from "../../../src/page/understand/world/records.ts";
+import { Film } from "../../site/simulation/film.ts";
+import type { Run } from "../../site/simulation/run.ts";
+import { deaths } from "../../site/simulation/stories/deaths.ts";
+import { stories } from "../../site/simulation/stories/stories.ts";
+import { textOf } from "../../site/simulation/world/records.ts";
 
 /** Far more than any story takes, ms. */
 const LONG = 60_000;
@@ -44,4 +45,11 @@ describe.each(deaths)("when the leader dies $title", (story) => {
     film.play(LONG);
     expect(textsOf(film.run)).toEqual(["A", "B"]);
   });
+});
+
+it("each link from the docs to a story names one that exists", () => {
+  const texts = globSync("docs/**/*.md").map((path) => readFileSync(path, "utf8"));
+  const linked = texts.flatMap((text) => [...text.matchAll(/simulation\.md#\/([^)]*)/g)].map(([, id]) => id));
+  expect(linked).toEqual(expect.arrayContaining(deaths.map(({ id }) => id)));
+  expect(stories.map(({ story }) => story.id)).toEqual(expect.arrayContaining(linked));
 });

@@ -1,9 +1,9 @@
-import { initialConfiguration } from "../../../raft/configuration.ts";
-import type { Message } from "../../../raft/messages.ts";
-import { Raft } from "../../../raft/raft.ts";
-import type { ConfirmedRead } from "../../../raft/ready.ts";
-import type { RaftTrace } from "../../../raft/trace.ts";
-import { type NodeId, noSnapshot, type Options, toIndex } from "../../../raft/types.ts";
+import { initialConfiguration } from "../../../src/raft/configuration.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import { Raft } from "../../../src/raft/raft.ts";
+import type { ConfirmedRead } from "../../../src/raft/ready.ts";
+import type { RaftTrace } from "../../../src/raft/trace.ts";
+import { type NodeId, noSnapshot, type Options, toIndex } from "../../../src/raft/types.ts";
 import type { Agenda } from "./agenda.ts";
 import { LocalClock } from "./clock.ts";
 import { Disk } from "./disk.ts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../raft/types.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { Action } from "../world/action.ts";
 import { CLIENT } from "../world/mail.ts";
 import { placeOf } from "./places.ts";

@@ -1,5 +1,5 @@
-import type { Persist } from "../../../raft/ready.ts";
-import type { Entry, HardState, Index, LogReader, Term } from "../../../raft/types.ts";
+import type { Persist } from "../../../src/raft/ready.ts";
+import type { Entry, HardState, Index, LogReader, Term } from "../../../src/raft/types.ts";
 
 /** What a disk holds. */
 interface Image {

@@ -1,5 +1,5 @@
-import type { Seq } from "../../../log/types.ts";
-import type { NodeId } from "../../../raft/types.ts";
+import type { Seq } from "../../../src/log/types.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 import type { Agenda } from "./agenda.ts";
 import type { AppendReply, AppendRequest, Reply } from "./mail.ts";
 
