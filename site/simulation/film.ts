@@ -1,6 +1,62 @@
-import { Run } from "./run.ts";
-import type { Story } from "./stories/story.ts";
-import type { Action } from "./world/action.ts";
+import type { NodeId } from "../../src/raft/types.ts";
+import { textOf } from "./appends.ts";
+import { type Action, World } from "./world.ts";
+
+/** A part of a story. Time passes until something has happened, then the story stops and says what it was. */
+interface Beat {
+  readonly until: (world: World) => boolean;
+  /** Done as soon as that holds, before the story stops. */
+  readonly next?: readonly Action[];
+  /** One to three sentences. */
+  readonly text: string;
+}
+
+/** A scenario. It begins in a cluster at rest, with the record A in its log. */
+export interface Story {
+  /** Its part of the address. */
+  readonly id: string;
+  readonly title: string;
+  /** The nodes: the first leads at the beginning, and if it is lost, the second campaigns first. */
+  readonly order: readonly NodeId[];
+  /** What is so at the beginning, and what happens first. */
+  readonly intro: string;
+  readonly opening: readonly Action[];
+  readonly beats: readonly Beat[];
+}
+
+/** Whether a node has a record in its log, safe from a crash. */
+export const holds =
+  (id: NodeId, text: string) =>
+  (world: World): boolean => {
+    const { disk } = world.server(id);
+    return disk.log.some((entry) => textOf(entry) === text && disk.isDurable(entry));
+  };
+
+export const isCommitted =
+  (text: string) =>
+  ({ committed }: World): boolean =>
+    committed.some((entry) => textOf(entry) === text);
+
+/** Whether the client knows that its record is in the log. */
+export const isAnswered =
+  (text: string) =>
+  ({ client }: World): boolean =>
+    client.wishes.some((wish) => wish.text === text && wish.place !== null);
+
+/** Whether a node leads, and has committed an entry of its term. */
+export const leads =
+  (id: NodeId) =>
+  (world: World): boolean => {
+    const { state } = world.server(id);
+    return state?.role.name === "leader" && state.commitIndex >= state.role.termStart;
+  };
+
+/** Whether all nodes are up, have the same log, and know that all of it is committed. */
+export function agree({ servers, committed }: World): boolean {
+  return servers.every(
+    ({ state }) => state?.lastIndex === committed.length && state.commitIndex === committed.length,
+  );
+}
 
 /** What the visitor did, and when: after so many events, at this time. */
 interface Cue {
@@ -108,5 +164,64 @@ export class Film {
     if (world.nextAt > until) return false;
     this.#run.step();
     return true;
+  }
+}
+
+/** The same numbers in each run, so that a story can be told. They differ little, so that the nodes keep their order. */
+function draws(): () => number {
+  let last = 0;
+  return () => {
+    last = (last + 0.618) % 1;
+    return last / 4;
+  };
+}
+
+/** One run of a story: its world, and how far it has got. Two runs of a story with the same actions are the same. */
+export class Run {
+  readonly world: World;
+  readonly story: Story;
+  /** When the story began, on the clock of the world. */
+  readonly beganAt: number;
+  /** How many events there were since. */
+  steps = 0;
+  /** After how many events each beat ended that is over. */
+  readonly beatEnds: number[] = [];
+  /** The visitor has changed something, so the story may not be true any more. */
+  isLeft = false;
+
+  constructor(story: Story) {
+    this.story = story;
+    this.world = new World({ order: story.order, random: draws() });
+    this.#settle();
+    this.beganAt = this.world.now;
+    this.world.lines.length = 0;
+    for (const action of story.opening) this.world.act(action);
+  }
+
+  /** Whether the story does not stop any more. */
+  get isOver(): boolean {
+    return this.isLeft || this.beatEnds.length === this.story.beats.length;
+  }
+
+  step(): void {
+    this.world.step();
+    this.steps += 1;
+    const beat = this.isOver ? undefined : this.story.beats[this.beatEnds.length];
+    if (beat === undefined || !beat.until(this.world)) return;
+    this.beatEnds.push(this.steps);
+    for (const action of beat.next ?? []) this.world.act(action);
+  }
+
+  act(action: Action): void {
+    this.isLeft = true;
+    this.world.act(action);
+  }
+
+  /** Elects the first leader and appends the record A. */
+  #settle(): void {
+    const { world } = this;
+    while (world.committed.length === 0) world.step();
+    world.act({ kind: "append" });
+    while (!(isAnswered("A")(world) && agree(world))) world.step();
   }
 }

@@ -1,7 +1,7 @@
 import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { chapters, stories } from "./stories/stories.ts";
-import { Player } from "./view/player.tsx";
+import { Player } from "./player.tsx";
+import { chapters, stories } from "./stories.ts";
 import "./simulation.css";
 
 /** Shows the simulation in an element. Returns a function that stops and removes it. */

@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { Film } from "../../site/simulation/film.ts";
-import { deaths } from "../../site/simulation/stories/deaths.ts";
-import type { Story } from "../../site/simulation/stories/story.ts";
+import { Film, type Story } from "../../site/simulation/film.ts";
+import { deaths } from "../../site/simulation/stories.ts";
 
 const [, story] = deaths as [Story, Story];
 const LONG = 60_000;

@@ -1,10 +1,8 @@
 import { globSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { Film } from "../../site/simulation/film.ts";
-import type { Run } from "../../site/simulation/run.ts";
-import { deaths } from "../../site/simulation/stories/deaths.ts";
-import { stories } from "../../site/simulation/stories/stories.ts";
-import { textOf } from "../../site/simulation/world/records.ts";
+import { textOf } from "../../site/simulation/appends.ts";
+import { Film, type Run } from "../../site/simulation/film.ts";
+import { deaths, stories } from "../../site/simulation/stories.ts";
 
 /** Far more than any story takes, ms. */
 const LONG = 60_000;

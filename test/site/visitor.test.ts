@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { textOf } from "../../site/simulation/appends.ts";
 import { Film } from "../../site/simulation/film.ts";
-import { stories } from "../../site/simulation/stories/stories.ts";
-import type { Action } from "../../site/simulation/world/action.ts";
-import { textOf } from "../../site/simulation/world/records.ts";
+import { stories } from "../../site/simulation/stories.ts";
+import type { Action } from "../../site/simulation/world.ts";
 
 const node = fc.integer({ min: 1, max: 3 });
 const links = {

@@ -1,7 +1,6 @@
-import type { Seq } from "../../../src/log/types.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
-import type { Agenda } from "./agenda.ts";
-import type { AppendReply, AppendRequest, Reply } from "./mail.ts";
+import type { Seq } from "../../src/log/types.ts";
+import type { NodeId } from "../../src/raft/types.ts";
+import type { Agenda, AppendReply, AppendRequest, Reply } from "./network.ts";
 
 /** How long the client waits for an answer before it asks the next node, ms. */
 const PATIENCE_MS = 1_800;
@@ -10,7 +9,7 @@ const PATIENCE_MS = 1_800;
 const PAUSE_MS = 200;
 
 /** What the client knows about a record that it wants in the log. */
-export interface Wish {
+interface Wish {
   readonly text: string;
   /** Which record of this client it is. It stays the same when the client asks again. */
   readonly seq: number;

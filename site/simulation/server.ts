@@ -1,20 +1,26 @@
-import { initialConfiguration } from "../../../src/raft/configuration.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import { Raft } from "../../../src/raft/raft.ts";
-import type { ConfirmedRead } from "../../../src/raft/ready.ts";
-import type { RaftTrace } from "../../../src/raft/trace.ts";
-import { type NodeId, noSnapshot, type Options, toIndex } from "../../../src/raft/types.ts";
-import type { Agenda } from "./agenda.ts";
-import { LocalClock } from "./clock.ts";
-import { Disk } from "./disk.ts";
-import { type AppendRequest, CLIENT, type Mail } from "./mail.ts";
-import { serveAppend } from "./serve-append.ts";
-import { Waiting } from "./waiting.ts";
+import { initialConfiguration } from "../../src/raft/configuration.ts";
+import type { Message } from "../../src/raft/messages.ts";
+import { Raft } from "../../src/raft/raft.ts";
+import type { ConfirmedRead, Persist } from "../../src/raft/ready.ts";
+import type { RaftTrace } from "../../src/raft/trace.ts";
+import {
+  type Entry,
+  type HardState,
+  type Index,
+  type LogReader,
+  type NodeId,
+  noSnapshot,
+  type Options,
+  type Term,
+  toIndex,
+} from "../../src/raft/types.ts";
+import { serveAppend, Waiting } from "./appends.ts";
+import { type Agenda, type AppendRequest, CLIENT, type Mail } from "./network.ts";
 
 /** How long a write takes to become durable, ms. */
 const DISK_MS = 20;
 
-export interface ServerSetup {
+interface ServerSetup {
   readonly id: NodeId;
   /** How many nodes there are. */
   readonly size: number;
@@ -162,5 +168,100 @@ export class Server {
     return this.#setup.agenda.after(ms, () => {
       if (this.#raft === raft) run();
     });
+  }
+}
+
+/** What a disk holds. */
+interface Image {
+  readonly hardState: HardState;
+  readonly log: readonly Entry[];
+}
+
+const empty: Image = { hardState: { currentTerm: 0, votedFor: null }, log: [] };
+
+/** The disk of a node. A write takes a moment to become durable; a crash before that undoes it. */
+class Disk implements LogReader {
+  #written = empty;
+  #durable = empty;
+
+  get hardState(): HardState {
+    return this.#written.hardState;
+  }
+
+  get log(): readonly Entry[] {
+    return this.#written.log;
+  }
+
+  /** Whether a crash would keep this entry. */
+  isDurable(entry: Entry): boolean {
+    return this.#durable.log[entry.index - 1] === entry;
+  }
+
+  /** Logs are never compacted here, so the other parts of `Persist` are always empty. */
+  write({ hardState, truncateFrom, append }: Persist): void {
+    const { log } = this.#written;
+    const kept = truncateFrom === null ? log : log.slice(0, truncateFrom - 1);
+    this.#written = { hardState: hardState ?? this.#written.hardState, log: [...kept, ...append] };
+  }
+
+  /** Gives a function to call when all that is written by now is durable. */
+  sync(): () => void {
+    const image = this.#written;
+    return () => {
+      this.#durable = image;
+    };
+  }
+
+  crash(): void {
+    this.#written = this.#durable;
+  }
+
+  term(index: Index): Term | null {
+    return index === 0 ? 0 : (this.log[index - 1]?.term ?? null);
+  }
+
+  /** The few small entries of this world always fit into one message. */
+  entries(from: Index, to: Index): readonly Entry[] {
+    return this.log.slice(from - 1, to);
+  }
+
+  rows(from: Index, to: Index): readonly Entry[] {
+    return this.entries(from, to);
+  }
+
+  configuration(): null {
+    return null;
+  }
+}
+
+/** A node's own clock. It may run too fast or too slow, and never goes back. */
+class LocalClock {
+  readonly #worldNow: () => number;
+  #rate = 1;
+  #since = 0;
+  #elapsed = 0;
+
+  constructor(worldNow: () => number) {
+    this.#worldNow = worldNow;
+  }
+
+  now(): number {
+    return this.#elapsed + (this.#worldNow() - this.#since) * this.#rate;
+  }
+
+  /** How many of its ms pass in one ms of the world. */
+  get rate(): number {
+    return this.#rate;
+  }
+
+  set rate(rate: number) {
+    this.#elapsed = this.now();
+    this.#since = this.#worldNow();
+    this.#rate = rate;
+  }
+
+  /** How long the world has to wait until this clock shows `time`: whole ms, so that it is certainly reached. */
+  msUntil(time: number): number {
+    return Math.max(0, Math.ceil((time - this.now()) / this.#rate));
   }
 }

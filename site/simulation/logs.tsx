@@ -1,10 +1,9 @@
-import type { Entry } from "../../../src/raft/types.ts";
-import type { Action } from "../world/action.ts";
-import type { Client } from "../world/client.ts";
-import { textOf } from "../world/records.ts";
-import type { Server } from "../world/server.ts";
-import type { World } from "../world/world.ts";
-import { roleOf, voteOf } from "./words.ts";
+import type { Entry } from "../../src/raft/types.ts";
+import { textOf } from "./appends.ts";
+import type { Client } from "./client.ts";
+import type { Server } from "./server.ts";
+import { roleOf } from "./stage.tsx";
+import type { Action, World } from "./world.ts";
 
 /** How many entries of a log are shown: the last ones, the same for all nodes. */
 const ENTRIES = 8;
@@ -89,6 +88,12 @@ function ServerRow({ world, server, act }: ServerRowProps) {
       </button>
     </li>
   );
+}
+
+/** The vote of a node in its term. */
+function voteOf({ disk }: Server): string {
+  const { votedFor } = disk.hardState;
+  return votedFor === null ? "no vote yet" : `voted for ${votedFor}`;
 }
 
 type Standing = "committed" | "written" | "dropped";
