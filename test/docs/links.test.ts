@@ -10,7 +10,14 @@ const root = join(import.meta.dirname, "../..");
 /** The links that lead nowhere, or to a heading that is not there. Nothing outside of this machine is asked. */
 async function brokenLinks(options: CheckOptions): Promise<readonly string[]> {
   const linksToSkip = ["^(?!http://(127.0.0.1|localhost))", "127.0.0.1:8787"];
-  const { links } = await new LinkChecker().check({ checkFragments: true, linksToSkip, ...options });
+  // `#/NAME` is a story of the simulation, not a heading. `test/site/stories.test.ts` checks those.
+  const fragmentsToSkip = ["^/"];
+  const { links } = await new LinkChecker().check({
+    checkFragments: true,
+    linksToSkip,
+    fragmentsToSkip,
+    ...options,
+  });
   expect(links.length).toBeGreaterThan(50);
   return links.filter(({ state }) => state === "BROKEN").map(({ url, parent }) => `${parent}: ${url}`);
 }
