@@ -85,7 +85,9 @@ export class WaitingReaders {
     const isAppended = append.answer?.kind === "outcome" && append.answer.outcome.kind === "appended";
     if (!isAppended) return false;
     const index = leader.status?.commitIndex ?? 0;
-    const late = isEarly ? [] : followers.map((machine) => this.#read(machine, "last", index));
+    // Each late reader takes a place at the leader too.
+    const admitted = followers.slice(0, this.#ground.world.plan.options.requestsMax);
+    const late = isEarly ? [] : admitted.map((machine) => this.#read(machine, "last", index));
     const readers = [...early, ...late];
     this.#until(() => readers.every(({ answer }) => answer !== null));
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
