@@ -3,14 +3,8 @@ import type { KnownSubscription } from "./known.ts";
 /** The notes of the object, as in `RegistryParts`. */
 interface Notes {
   note(name: "checked", text: string): void;
-  noted(name: "checked" | "delays"): string | null;
+  noted(name: "checked"): string | null;
 }
-
-/**
- * The end of the note "delays" in a release that keeps the note "checked". An older release writes the delays again, without this
- * mark, when it reads the subscriptions. So a rollback leaves a trace. JSON ignores the mark.
- */
-export const KEPT_MARK = "\n";
 
 /** The most versions in the note, which is one row. A new object looks at all further subscriptions. */
 const versionsMax = 50_000;
@@ -29,7 +23,7 @@ export class Checked {
   constructor(around: Notes) {
     this.#around = around;
     this.#versions = new Set<number>(JSON.parse(around.noted("checked") ?? "[]"));
-    this.#inherited = around.noted("delays")?.endsWith(KEPT_MARK) ? this.#versions : new Set();
+    this.#inherited = this.#versions;
   }
 
   /** Whether this version had no unchecked news when this life began. */
@@ -37,9 +31,8 @@ export class Checked {
     return this.#inherited.has(version);
   }
 
-  /** The subscriptions were read. What this life did not believe leaves the note, before the mark makes it valid again. */
+  /** The subscriptions were read. What the previous life has checked does not count for a later read. */
   loaded(): void {
-    this.#write([...this.#versions].filter((version) => this.#inherited.has(version)));
     this.#inherited = new Set();
   }
 

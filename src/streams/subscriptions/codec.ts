@@ -3,7 +3,7 @@ import { pack, unpack } from "../../log/packed.ts";
 import type { Subscription } from "./state.ts";
 
 /**
- * A map, so that a version can add a member and the previous one ignores it. After it, a unique part that makes each
+ * A map, so that a later version can add a member, which this one ignores. After it, a unique part that makes each
  * value different.
  */
 export function encodeSubscription(subscription: Subscription): Uint8Array {
@@ -14,7 +14,6 @@ export function encodeSubscription(subscription: Subscription): Uint8Array {
 export function decodeSubscription(value: Uint8Array): Subscription {
   const [subscription] = unpack(value);
   if (typeof subscription === "object" && subscription !== null && "incarnation" in subscription)
-    // An earlier version did not store whether there is room, nor who made it.
-    return { lacksRoom: false, prefix: "", ...subscription } as Subscription;
+    return subscription as Subscription;
   throw new CodecError("a document is not a subscription");
 }

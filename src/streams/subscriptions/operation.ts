@@ -6,15 +6,17 @@ import type { Ack, SubscriptionConfiguration, WakeRef } from "./state.ts";
 import type { Progress } from "./working.ts";
 
 /** A request to the subscriptions of a cluster, after validation and authorization. */
-export type Operation = (
+export type Operation =
   | Change
   | { readonly kind: "claim"; readonly id: string; readonly worker: string }
   | { readonly kind: "revoke-keys" }
   | AckOperation
-  | ReleaseOperation
-) & {
-  /** The tenant whose share it takes. A Worker of an earlier version does not say: then the creator of the subscription pays. */
-  readonly payer?: string | undefined;
+  | ReleaseOperation;
+
+/** An operation as the deliverer gets it. */
+export type PaidOperation = Operation & {
+  /** The tenant whose share it takes. */
+  readonly payer: string;
 };
 
 /** An operation that a late copy of an older one could undo. */
@@ -49,10 +51,7 @@ interface PutOperation extends Wanted {
   readonly kind: "put";
 }
 
-/**
- * The subscription has done `acks`, and nothing else. This has a kind of its own, so that a deliverer of an earlier
- * version fails, and does not leave out what was asked for.
- */
+/** The subscription has done `acks`, and nothing else. */
 interface BeginOperation extends Wanted {
   readonly kind: "begin";
   readonly acks: readonly Ack[];

@@ -1,6 +1,6 @@
 import { Problem } from "../../http/problem.ts";
 import type { Pace } from "../../transport/pace.ts";
-import { type Checked, KEPT_MARK } from "./checked.ts";
+import type { Checked } from "./checked.ts";
 import { LINK_CHARACTERS, LINKS_MAX, PREFIX_LINKS_MAX } from "./configuration.ts";
 import { delaysOf } from "./delays.ts";
 import { KnownSubscription } from "./known.ts";
@@ -236,7 +236,7 @@ export class Registry {
 
   /** So `GET /metrics` needs no subscription, and wakes no cluster that sleeps. */
   #note(): void {
-    const delays = JSON.stringify(delaysOf(this.all().map(({ stored }) => stored.subscription))) + KEPT_MARK;
+    const delays = JSON.stringify(delaysOf(this.all().map(({ stored }) => stored.subscription)));
     if (delays !== this.delays) this.#around.note("delays", delays);
     const counts = new Map<string, number>();
     for (const { tenant } of this.#known.values()) counts.set(tenant, (counts.get(tenant) ?? 0) + 1);

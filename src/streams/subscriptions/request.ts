@@ -17,7 +17,13 @@ import { type Route, serveRoute } from "../route.ts";
 import { backingOf } from "./backing.ts";
 import { Documents } from "./documents.ts";
 import { subscriptionParams } from "./input.ts";
-import { isChange, type Operation, type OperationReply, refusalReply } from "./operation.ts";
+import {
+  isChange,
+  type Operation,
+  type OperationReply,
+  type PaidOperation,
+  refusalReply,
+} from "./operation.ts";
 import { type RefusalCode, refusal } from "./refusal.ts";
 
 /** How long an operation may take, ms: it reads and writes, some of it several times. */
@@ -67,13 +73,18 @@ export async function jsonBody<T extends z.ZodType>(c: Context<AppEnv>, schema: 
   return parsed(schema, parseJson(decodeText(bytes)), "body");
 }
 
-/** Answers with the answer of the object that serves the subscriptions of the cluster in the path. */
-export async function operate(c: Context<AppEnv>, api: Api, operation: Operation): Promise<Response> {
+/** Answers with the answer of the object that serves the subscriptions of the cluster in the path. `payer`: by default the caller's tenant. */
+export async function operate(
+  c: Context<AppEnv>,
+  api: Api,
+  operation: Operation,
+  payer = c.get("tenant") ?? "",
+): Promise<Response> {
   const { call, cluster } = await visit(c, api, REQUEST_TIMEOUT_MS);
   const { DELIVERERS: deliverers } = c.env;
   try {
     const aheadMs = isChange(operation) ? await clockAheadMs(deliverers, cluster, api.world.now) : null;
-    const paid = { payer: c.get("tenant"), ...operation };
+    const paid: PaidOperation = { ...operation, payer };
     const dated =
       aheadMs === null || call.beganAt === null ? paid : { ...paid, beganAt: call.beganAt + aheadMs };
     return await askDeliverer(deliverers, cluster, delivererPaths.operation, dated, operationTimeoutMs);

@@ -1,6 +1,6 @@
 import { Problem, problemResponse } from "../../http/problem.ts";
 import { delivererPaths } from "../../transport/deliverer.ts";
-import type { Operation, OperationReply } from "./operation.ts";
+import type { OperationReply, PaidOperation } from "./operation.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 /** Serves requests of nodes and Workers to the object that has the subscriptions of their cluster. */
@@ -10,7 +10,7 @@ export async function serve(subscriptions: Subscriptions, request: Request): Pro
       subscriptions.tell(await request.json<readonly string[] | null>());
       return new Response(null, { status: 204 });
     case delivererPaths.operation:
-      return responseOf(subscriptions.operate(await request.json<Operation>()));
+      return responseOf(subscriptions.operate(await request.json<PaidOperation>()));
     case delivererPaths.clock:
       return Response.json(subscriptions.now());
     case delivererPaths.keys:

@@ -28,8 +28,7 @@ export class Streams {
     const ends = new Map<string, StreamEnds>();
     for (let at = 0; at < paths.length; at += endsMax) {
       const result = await this.#backing.query({ kind: "ends", names: paths.slice(at, at + endsMax) });
-      for (const stream of result.ends)
-        ends.set(stream.name, { ...stream, fresh: stream.fresh ?? stream.start });
+      for (const stream of result.ends) ends.set(stream.name, stream);
     }
     return ends;
   }

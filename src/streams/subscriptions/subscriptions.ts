@@ -15,6 +15,7 @@ import {
   noContent,
   type Operation,
   type OperationReply,
+  type PaidOperation,
   refusalReply,
 } from "./operation.ts";
 import { Registry, type RegistryParts } from "./registry.ts";
@@ -113,10 +114,10 @@ export class Subscriptions {
   }
 
   /** Throws the problems of `Router`, `busy`, `overtaken` and `too-many-requests`. */
-  async operate(operation: Operation): Promise<OperationReply> {
+  async operate(operation: PaidOperation): Promise<OperationReply> {
     await this.#load();
     const known = "id" in operation ? this.#registry.find(operation.id) : null;
-    const tenant = operation.payer ?? ("prefix" in operation ? operation.prefix : (known?.tenant ?? ""));
+    const tenant = operation.payer;
     const charge = (): void => this.#operations.charge(tenant, stepCostMs(known));
     if (this.#operations.mustWait(tenant)) await this.#awaitTurn(tenant, charge);
     else charge();

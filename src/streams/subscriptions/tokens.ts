@@ -10,9 +10,9 @@ import { type Subscription, type WakeRef, wakeRef } from "./state.ts";
 const claims = z.object({
   sub: z.string(),
   /** The tenant that got the token: the worker that claimed, or the creator of a webhook. */
-  prefix: z.string().default(""),
-  /** The end of the lease when the token was made, ms since the epoch. Tokens of an earlier version have none, and count as old. */
-  until: z.number().default(0),
+  prefix: z.string(),
+  /** The end of the lease when the token was made, ms since the epoch. */
+  until: z.number(),
   incarnation: z.string(),
   generation: z.int(),
   wake_id: z.string(),
@@ -30,8 +30,8 @@ export function mintToken(
   prefix = subscription.prefix,
 ): Promise<string> {
   const { id: sub, incarnation, generation, wake } = subscription;
-  if (wake === null) throw new Error("a token was asked for without a wake");
-  const until = wake.lease?.until;
+  if (!wake?.lease) throw new Error("a token was asked for without a lease");
+  const { until } = wake.lease;
   return sign({ sub, prefix, until, incarnation, generation, wake_id: wake.id }, secret, "HS256");
 }
 
@@ -46,8 +46,7 @@ export function payerOf({ prefix, until }: Claims, now: number): string {
 /** The claims of a token; null if it is not one of a wake. */
 export async function claimsOf(token: string, secret: string): Promise<Claims | null> {
   try {
-    // Tokens of an earlier version have an expiry, which may come before the end of their lease.
-    return claims.safeParse(await verify(token, secret, { alg: "HS256", exp: false })).data ?? null;
+    return claims.safeParse(await verify(token, secret, "HS256")).data ?? null;
   } catch {
     return null;
   }

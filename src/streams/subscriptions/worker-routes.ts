@@ -21,19 +21,19 @@ export function workerRoutes(routes: Routes, api: Api, scope: Scope, known: Know
     return operate(c, api, { kind: "claim", id, worker });
   });
   const ack = async (c: Context<AppEnv>, kind: "callback" | "ack"): Promise<Response> => {
-    const bearer = await bearerIn(c, api, known);
+    const { payer, ...bearer } = await bearerIn(c, api, known);
     const { wake_id: wakeId, generation, acks, done } = await jsonBody(c, ackInput);
     const ref = { generation, wakeId };
     const isDone = done ?? false;
     const progress = { acks: acks ?? [], isDone, isAll: isDone && (acks ?? null) === null };
-    return operate(c, api, { kind, ...bearer, ref, ...progress });
+    return operate(c, api, { kind, ...bearer, ref, ...progress }, payer);
   };
   serveControl(routes, scope, callbackRoute, (c) => ack(c, "callback"));
   serveControl(routes, scope, ackRoute, (c) => ack(c, "ack"));
   serveControl(routes, scope, releaseRoute, async (c) => {
-    const bearer = await bearerIn(c, api, known);
+    const { payer, ...bearer } = await bearerIn(c, api, known);
     const { wake_id: wakeId, generation } = await jsonBody(c, wakeInput);
-    return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } });
+    return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } }, payer);
   });
 }
 

@@ -271,18 +271,6 @@ describe("a subscription that was noted as checked", () => {
     await untilWoken();
   });
 
-  it("is woken by news that an older release took during a rollback, also two lives later", async () => {
-    await settled(pull);
-    await stage.appendSilently("events/a");
-    // An older release writes the delays in its own form when it reads the subscriptions.
-    stage.notes.set("delays", JSON.stringify(JSON.parse(stage.delays)));
-    stage.alarmAt = stage.now;
-    stage.evict();
-    await stage.put("sub", pull);
-    stage.evict();
-    await untilWoken();
-  });
-
   it("leaves the note once, however many appends wake it", async () => {
     await settled(pull);
     const set = vi.spyOn(stage.notes, "set");
@@ -475,7 +463,7 @@ describe("two lives of the object at once", () => {
     await settled(pull);
     await stage.append("events/a");
     const [old, next] = [stage.subscriptions, stage.successor()];
-    const operation = { kind: "claim", id: "sub", worker: "w" } as const;
+    const operation = { kind: "claim", id: "sub", worker: "w", payer: "" } as const;
     const replies = await Promise.all([old.operate(operation), next.operate(operation)]);
     expect(replies.map(({ status }) => status).sort()).toEqual([200, 409]);
   });
@@ -497,7 +485,7 @@ describe("two lives of the object at once", () => {
     await settled(pull);
     await stage.appendSilently("events/new");
     stage.subscriptions.tell(["events/new"]);
-    const link = { kind: "link", id: "sub", paths: ["x"] } as const;
+    const link = { kind: "link", id: "sub", paths: ["x"], payer: "" } as const;
     stage.backing.mishaps.push(async () => {
       await stage.successor().operate(link);
     });

@@ -1,16 +1,11 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { pack } from "../../../src/log/packed.ts";
-import { SUBSCRIPTION_PREFIX } from "../../../src/log/reserved.ts";
 import {
   LINKS_MAX,
   PREFIX_LINKS_MAX,
   subscriptionInput,
 } from "../../../src/streams/subscriptions/configuration.ts";
-import { Documents } from "../../../src/streams/subscriptions/documents.ts";
-import { Store } from "../../../src/streams/subscriptions/store.ts";
 import { subscriptionOf as shownOf } from "../../../src/streams/subscriptions/view.ts";
 import { Pace } from "../../../src/transport/pace.ts";
-import { pull, subscriptionOf } from "./fixture.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 import { STREAM_ROOT, Stage } from "./stage.ts";
 
@@ -140,13 +135,6 @@ describe("a stream for which there is no room among the links", () => {
     );
     expect((await stage.stored("sub")).lacksRoom).toBe(false);
   });
-});
-
-it("a subscription that an earlier version has written has room", async () => {
-  const documents = new Documents(new MemoryBacking());
-  const { lacksRoom: _, ...old } = subscriptionOf(pull);
-  await documents.put(`${SUBSCRIPTION_PREFIX}sub`, pack([old, "nonce"]), 0);
-  expect((await new Store(documents).get("sub"))?.subscription).toEqual(subscriptionOf(pull));
 });
 
 describe("the room of a tenant's subscriptions", () => {

@@ -88,8 +88,12 @@ export class Stage {
     }, patience);
   }
 
-  operate(operation: Operation): Promise<OperationReply> {
-    return this.subscriptions.operate(operation);
+  /** By default a creator pays for its creation, and the owner of the cluster for all else. */
+  operate(
+    operation: Operation,
+    payer = "prefix" in operation ? operation.prefix : "",
+  ): Promise<OperationReply> {
+    return this.subscriptions.operate({ ...operation, payer });
   }
 
   /** Creates a subscription with this body. */

@@ -39,11 +39,3 @@ test("a token that was signed with another secret is not valid", async () => {
     expect(await codeOf(forged)).toBe("TOKEN_INVALID");
   expect(await codeOf(await sign({ sub: "sub" }, "secret", "HS256"))).toBe("TOKEN_INVALID");
 });
-
-test("a token is valid while its wake is in flight, also one with an expiry from an earlier version", async () => {
-  const { id: sub, incarnation, generation, wake } = woken;
-  const exp = Math.floor(Date.now() / 1_000) - 1;
-  const expired = await sign({ sub, incarnation, generation, wake_id: wake?.id, exp }, "secret", "HS256");
-  expect(await codeOf(expired)).toBeNull();
-  expect(await codeOf(expired, next)).toBe("FENCED");
-});

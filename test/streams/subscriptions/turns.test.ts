@@ -54,10 +54,8 @@ describe("operations that wait for one subscription", () => {
     // The stage's clock stands still, so a tenant that has used its share would never get more.
     vi.spyOn(Pace.prototype, "mustWait").mockReturnValue(false);
     const endTurn = await takeTurn();
-    const flood = Promise.allSettled(
-      Array.from({ length: 101 }, () => stage.operate({ ...link, payer: "a" })),
-    );
-    const deletion = stage.operate({ kind: "delete", id: "a", payer: "" });
+    const flood = Promise.allSettled(Array.from({ length: 101 }, () => stage.operate(link, "a")));
+    const deletion = stage.operate({ kind: "delete", id: "a" }, "");
     await stage.operate({ ...link, id: "b" });
     await endTurn();
     expect((await deletion).status).toBe(204);
