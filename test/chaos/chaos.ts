@@ -23,7 +23,7 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --minutes M    Seeds from the first one on, until so much time is over
   --batches N    What the writers of a seed append, together (default ${BATCHES})
   --auth         With tokens: the cluster refuses requests without one
-  --archive      With an archive for old records, and without the last release, which can't read them
+  --archive      With an archive for old records
   --recovery     As --archive, and in each seed one node gives up the others, which keep running and come back
   --mutants      Puts known faults into a copy of the Worker, and prints after how many seeds each is found
   --only TEXT    Only the faults with the text in their names

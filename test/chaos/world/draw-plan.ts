@@ -62,7 +62,7 @@ const platformFaults: readonly FaultKind[] = ["late alarms", "retried calls", "t
 /** How often a seed kills the whole process. */
 const kills = 0.15;
 
-/** How often a seed damages rows, and not the versions of nodes. */
+/** How often a seed damages rows. */
 const flips = 0.3;
 
 /** Draws all that a seed decides. `batches`: of all writers together. */
@@ -86,25 +86,20 @@ export function drawPlan(seed: number, batches: number): Plan {
   return { ...drawn, faults: faults.toSorted((a, b) => a.at - b.at) };
 }
 
-/** The last release does not mend its rows, and the seed before may have left it on some nodes. */
-const withDamage = (plan: Plan): Plan => ({
+/** The plan with damaged rows. */
+const withDamage = (plan: Plan): Plan => ({ ...plan, faults: afterDeployments(plan.faults, "flip bits") });
+
+/** The plan for a cluster with an archive. Nothing fills such a cluster, so the archive fails instead. */
+export const withArchive = (plan: Plan): Plan => ({
   ...plan,
-  versions: plan.versions.map(() => "present"),
-  faults: plan.faults.map((fault) =>
-    changesOfVersion.includes(fault.kind) ? { ...fault, kind: "flip bits" } : fault,
+  faults: afterDeployments(plan.faults, "lose the archive").map((fault) =>
+    fault.kind === "fill the storage" ? { ...fault, kind: "lose the archive" } : fault,
   ),
 });
 
-/** The plan for a cluster with an archive: the last release can't read that, and nothing fills it. So the archive fails instead. */
-export const withArchive = (plan: Plan): Plan => ({
-  ...plan,
-  versions: [],
-  faults: plan.faults.map((fault) =>
-    fault.kind === "fill the storage" || changesOfVersion.includes(fault.kind)
-      ? { ...fault, kind: "lose the archive" }
-      : fault,
-  ),
-});
+/** Adds a fault of this kind after each change of version, so that both versions meet it. */
+const afterDeployments = (faults: readonly FaultPlan[], kind: FaultKind): readonly FaultPlan[] =>
+  faults.flatMap((fault) => (changesOfVersion.includes(fault.kind) ? [fault, { ...fault, kind }] : [fault]));
 
 /** The plan with a forced recovery. No rows are damaged, because a survivor has no peer with good copies. */
 export function withRecovery(plan: Plan, batches: number): Plan {

@@ -73,8 +73,6 @@ async function strike(scene: Scene, { kind, place }: FaultPlan): Promise<void> {
     case "replace a member":
       return replace(scene, node);
     case "fill the storage":
-      // The last release may know no limit.
-      await deploy(scene.cluster.url, "present", [WORKER, ...nodes]);
       return fillStorage(scene);
     case "cut off a node":
       return disturb(scene, {
