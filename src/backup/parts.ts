@@ -7,8 +7,8 @@ import { fromEntry, toEntry } from "../transport/message-codec.ts";
 import { BackupError } from "./backup-error.ts";
 import { frame, framesOf } from "./frames.ts";
 
-/** Raised when a reader of the version before can't read it any more. */
-const backupVersion = 2;
+/** The version of the file's form. Raise it when an older reader can't read the file any more. */
+const backupVersion = 1;
 const mark = "timberline-backup";
 
 /**

@@ -121,8 +121,7 @@ export class Timberline {
   }: Signalled & { readonly deleted?: boolean } = {}): Promise<readonly ClusterDescription[]> {
     const answer = ask<{ readonly clusters: readonly ClusterDescription[] }>(this.#main(), {
       path: "clusters",
-      // A Worker of the version before does not know the parameter.
-      query: deleted ? { deleted } : {},
+      query: { deleted },
       signal,
     });
     return (await answer).clusters;

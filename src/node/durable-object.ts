@@ -289,14 +289,12 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 }
 
-/** Answers a request in its own manner: a caller of the previous version looks for the body in its usual place. */
+/** Answers a request. Short bodies travel in the headers, both ways: see `inHeaders`. */
 async function exchange(
   request: Request,
   answer: (body: Uint8Array) => Promise<Uint8Array>,
 ): Promise<Response> {
-  const short = bodyInHeaders(request);
-  if (short === null) return new Response(await answer(new Uint8Array(await request.arrayBuffer())));
-  const body = await answer(short);
+  const body = await answer(bodyInHeaders(request) ?? new Uint8Array(await request.arrayBuffer()));
   const headers = inHeaders(body);
   return headers === null ? new Response(body) : new Response(null, { headers });
 }

@@ -42,7 +42,14 @@ export function statusOf(boot: Boot, member: Member | null, clock: number): Stat
   };
 }
 
-function silentStatus({ identity, phase, hardState, lastIndex, lastTerm, snapshot }: Boot): Status {
+function silentStatus({
+  identity,
+  phase,
+  hardState,
+  lastIndex,
+  lastTerm,
+  snapshot,
+}: Boot): Omit<Status, "clock"> {
   const { configuration, configurationIndex } = identity;
   const { currentTerm } = hardState;
   const silent = {

@@ -76,26 +76,26 @@ export async function forgetSubscriptions(
 }
 
 /**
- * How far the deliverer's clock is ahead of `now` at least, ms. The true value is larger by the time that the answer took. Null: it
- * does not tell. Throws `TransportError`.
+ * How far the deliverer's clock is ahead of `now` at least, ms. The true value is larger by the time that the answer took.
+ * Throws `TransportError`.
  */
 export async function clockAheadMs(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   now: () => number,
-): Promise<number | null> {
+): Promise<number> {
   const answer = await askDeliverer(deliverers, cluster, delivererPaths.clock, null, clockTimeoutMs);
-  return answer.ok ? (await answer.json<number>()) - now() : null;
+  if (!answer.ok) throw new TransportError(`the deliverer of ${cluster.name} does not tell its time`);
+  return (await answer.json<number>()) - now();
 }
 
-/** The delays of a cluster's subscriptions. Wakes no node. Null if the deliverer can't be reached, or is of an older version. */
+/** The delays of a cluster's subscriptions. Wakes no node. Null if the deliverer can't be reached. */
 export async function delaysIn(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   timeoutMs: number,
 ): Promise<SubscriptionDelays | null> {
-  const delays = await noteOf<SubscriptionDelays>(deliverers, cluster, delivererPaths.delays, timeoutMs);
-  return delays !== null && "stopped" in delays ? delays : null;
+  return noteOf<SubscriptionDelays>(deliverers, cluster, delivererPaths.delays, timeoutMs);
 }
 
 /** How many subscriptions each tenant has. Wakes no node. Null if the deliverer can't be reached. */

@@ -107,5 +107,5 @@ export interface SubscriptionDelays {
   readonly stopped: Delayed;
 }
 
-/** What a node's status says for `GET /metrics`. A node of another version may lack some, and a prepared one has no work. */
+/** What a node's status says for `GET /metrics`. A prepared node has no work, and lacks those of a member. */
 export type Measures = Partial<MemberMeasures & ObjectMeasures>;

@@ -1,6 +1,5 @@
 import { CodecError } from "../log/codec-error.ts";
 import { pack, toBytes, toNatural, unpack } from "../log/packed.ts";
-import { firstFormat } from "../raft/format.ts";
 import type { Message } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 
@@ -27,7 +26,10 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
   );
 }
 
-/** Decodes what `encodeMessages` gave. Entries' data are views on `body`. Throws `CodecError`. */
+/**
+ * Decodes what `encodeMessages` gave. A later version may add fields at the end of a message: they are ignored. Entries' data are
+ * views on `body`. Throws `CodecError`.
+ */
 export function decodeMessages(body: Uint8Array): Message[] {
   return unpack(body).map(toMessage);
 }
@@ -98,8 +100,8 @@ function toFields(type: Message["type"] | undefined, packed: readonly unknown[])
         type,
         lastIndex: indexAt(packed, 0),
         lastTerm: toNatural(packed[1]),
-        configurationIndex: addedAt(packed, 2),
-        recoveryTerm: addedAt(packed, 3),
+        configurationIndex: indexAt(packed, 2),
+        recoveryTerm: toNatural(packed[3]),
       };
     case "RequestVote": {
       const [, lastTerm, isTransfer] = packed;
@@ -108,25 +110,24 @@ function toFields(type: Message["type"] | undefined, packed: readonly unknown[])
         lastIndex: indexAt(packed, 0),
         lastTerm: toNatural(lastTerm),
         isTransfer: isTransfer === 1,
-        configurationIndex: addedAt(packed, 3),
-        recoveryTerm: addedAt(packed, 4),
+        configurationIndex: indexAt(packed, 3),
+        recoveryTerm: toNatural(packed[4]),
       };
     }
     case "PreVoteResponse":
     case "RequestVoteResponse":
       return { type, granted: packed[0] === 1 };
     case "AppendEntries": {
-      // The previous version has no sleep: its heartbeats put no node to sleep, and its followers never sleep.
       const [, prevTerm, , round, entries, , quiesce] = packed;
       const indexes = {
         prevIndex: indexAt(packed, 0),
         commitIndex: indexAt(packed, 2),
-        configurationIndex: addedAt(packed, 5),
+        configurationIndex: indexAt(packed, 5),
       };
       const numbers = {
         prevTerm: toNatural(prevTerm),
         round: toNatural(round),
-        recoveryTerm: addedAt(packed, 7),
+        recoveryTerm: toNatural(packed[7]),
       };
       return { type, ...indexes, ...numbers, entries: toArray(entries).map(toEntry), quiesce: quiesce === 1 };
     }
@@ -136,21 +137,20 @@ function toFields(type: Message["type"] | undefined, packed: readonly unknown[])
         round: toNatural(packed[0]),
         matchIndex: indexAt(packed, 1),
         quiesced: packed[2] === 1,
-        // The previous version does not say.
-        hasReaders: packed[3] !== 0,
-        storageBytes: toNatural(packed[4] ?? 0),
-        format: toNatural(packed[5] ?? firstFormat),
+        hasReaders: packed[3] === 1,
+        storageBytes: toNatural(packed[4]),
+        format: toNatural(packed[5]),
       };
     case "AppendEntriesRejected": {
       const round = toNatural(packed[0]);
       const indexes = { prevIndex: indexAt(packed, 1), hintIndex: indexAt(packed, 2) };
       const hintTerm = toNatural(packed[3]);
-      return { type, round, ...indexes, hintTerm, commitIndex: addedAt(packed, 4) };
+      return { type, round, ...indexes, hintTerm, commitIndex: indexAt(packed, 4) };
     }
     case "InstallSnapshot": {
       const [, , lastTerm, , checksum, , entries] = packed;
       const indexes = { prevIndex: indexAt(packed, 0), lastIndex: indexAt(packed, 1) };
-      const recoveryTerm = addedAt(packed, 7);
+      const recoveryTerm = toNatural(packed[7]);
       const numbers = { lastTerm: toNatural(lastTerm), checksum: toNatural(checksum), recoveryTerm };
       const reach = { snapshotIndex: indexAt(packed, 3), configurationIndex: indexAt(packed, 5) };
       return { type, ...indexes, ...numbers, ...reach, entries: toArray(entries).map(toEntry) };
@@ -158,9 +158,9 @@ function toFields(type: Message["type"] | undefined, packed: readonly unknown[])
     case "InstallSnapshotResponse":
       return { type, prevIndex: indexAt(packed, 0), commitIndex: indexAt(packed, 1) };
     case "TimeoutNow":
-      return { type, lastIndex: addedAt(packed, 0) };
+      return { type, lastIndex: indexAt(packed, 0) };
     case "Removed":
-      return { type, recoveryTerm: addedAt(packed, 0) };
+      return { type, recoveryTerm: toNatural(packed[0]) };
     case undefined:
       throw new CodecError("a message's type is not known");
   }
@@ -179,9 +179,6 @@ export function toEntry(packed: unknown): Entry {
 }
 
 const indexAt = (packed: readonly unknown[], place: number): Index => toIndex(toNatural(packed[place]));
-
-/** As `indexAt`, for a field that the previous version does not send. */
-const addedAt = (packed: readonly unknown[], place: number): Index => toIndex(toNatural(packed[place] ?? 0));
 
 function toArray(packed: unknown): readonly unknown[] {
   if (Array.isArray(packed)) return packed;

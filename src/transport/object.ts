@@ -7,11 +7,10 @@ import { Clocks } from "./clocks.ts";
 import type { After } from "./deadlines.ts";
 import { inTime } from "./in-time.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
-import type { Answer, FailureReason, Reply, Request } from "./protocol.ts";
+import type { Answer, Failure, FailureReason, Reply, Request } from "./protocol.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
 import { bodyInHeaders, inHeaders } from "./short-body.ts";
 import type { Status } from "./status.ts";
-import { decodeStatus } from "./status-codec.ts";
 import { TransportError, toTransportError } from "./transport-error.ts";
 
 /** How long an answer may take beyond the time that the node has for it, ms. */
@@ -91,7 +90,7 @@ export async function askNode<R extends Request>(
   for (let sentAt = firstAt; ; sentAt = Date.now()) {
     const timeoutMs = Math.max(0, options.timeoutMs - (sentAt - firstAt));
     const reply = await askOnce(link, dated(request, link.name, firstAt), { ...options, timeoutMs });
-    if (reply.arrivedAt === null) return reply;
+    if (!("arrivedAt" in reply)) return reply;
     const { arrivedAt } = reply;
     const isRight = clocks.heard(link.name, { sentAt, arrivedAt, answeredAt: Date.now() });
     // Nothing has happened, and now the node's clock is known better.
@@ -114,11 +113,12 @@ function isAboutTime(answer: Answer): boolean {
   );
 }
 
+/** A refusal that does not come from the node's program has no date. */
 async function askOnce<R extends Request>(
   link: NodeLink,
   request: R,
   options: Omit<NodeCall, "request">,
-): Promise<DatedReply<AnswerOf<R>>> {
+): Promise<DatedReply<AnswerOf<R>> | Reply<Failure>> {
   const body = encodeCall({ request, ...options });
   const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
   try {
@@ -130,7 +130,7 @@ async function askOnce<R extends Request>(
     const isRead = request.kind === "query" || request.kind === "read-index";
     const reason = refusal ?? (isRead ? "account-limit" : "outcome-unknown");
     const answer = { kind: "failure", reason, leader: null, ...(limit && { limit }) } as const;
-    return { answer, members: null, arrivedAt: null };
+    return { answer, members: null };
   }
 }
 
@@ -139,7 +139,7 @@ export async function nodeStatus(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
 ): Promise<Status | null> {
-  return post(nodes, address, paths.status, "", controlTimeoutMs, decodeStatus);
+  return post(nodes, address, paths.status, "", controlTimeoutMs, parse<Status | null>);
 }
 
 /** Makes a node a silent member. False if it has another identity already. Throws `TransportError`. */
@@ -227,13 +227,9 @@ async function exchange<T>(
 ): Promise<T> {
   return reach(link, timeoutMs, async (signal) => {
     const headers = inHeaders(body);
-    if (headers !== null) {
-      // No GET: that would promise that it changes nothing, and can be sent twice (RFC 9110 §9.2).
-      const response = await link.stub.fetch(urlOf(path), { method: "POST", headers, signal });
-      // A node of the previous version misses the body, and does nothing.
-      if (response.status !== 400) return decode(await bodyOf(link, response));
-    }
-    const response = await link.stub.fetch(urlOf(path), { method: "POST", body, signal });
+    const carried = headers === null ? { body } : { headers };
+    // No GET: that would promise that it changes nothing, and can be sent twice (RFC 9110 §9.2).
+    const response = await link.stub.fetch(urlOf(path), { method: "POST", ...carried, signal });
     return decode(await bodyOf(link, response));
   });
 }

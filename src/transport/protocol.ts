@@ -62,7 +62,7 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
 /** Asks the leader for an index that covers all that was acknowledged before (thesis §6.4). */
 export interface ReadIndexRequest {
   readonly kind: "read-index";
-  /** The follower that asks, with its term. A node of the previous version does not say it. */
+  /** The follower that asks, with its term. Absent if the request only wakes the leader. */
   readonly asker?: Asker;
 }
 
@@ -349,8 +349,8 @@ export interface LogEnds {
   readonly log: LogId;
   /** Where this life began. */
   readonly start: Seq;
-  /** Records before it are not new, because they were restored. A node of the previous version does not say it. */
-  readonly fresh?: Seq;
+  /** Records before it are not new, because they were restored. */
+  readonly fresh: Seq;
   readonly earliest: Seq;
   readonly tail: Seq;
 }

@@ -1,8 +1,6 @@
 import { CodecError } from "../log/codec-error.ts";
-import { pack, toNatural, toNullable, unpack } from "../log/packed.ts";
-import { plainState } from "../log/state.ts";
-import { type LogState, type Seq, toSeq } from "../log/types.ts";
-import { type Index, toIndex } from "../raft/types.ts";
+import { pack, toNatural, unpack } from "../log/packed.ts";
+import type { Index } from "../raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answer-of.ts";
 import {
   type Answer,
@@ -26,75 +24,47 @@ export interface NodeCall {
   readonly knownRecoveryTerm: number;
 }
 
-/** Requests and answers travel as maps, so that a version can add a member and the previous one ignores it. */
+/** Requests and answers travel as maps, so that a later version can add a member, which this one ignores. */
 export const encodeCall = (call: NodeCall): Uint8Array => pack([call]);
 
 /** Decodes what `encodeCall` gave. Throws `CodecError`. */
 export function decodeCall(body: Uint8Array): NodeCall {
   const call = withMember<NodeCall>(unpack(body)[0], "request");
-  return {
-    ...call,
-    request: toRequest(call.request),
-    knownIndex: call.knownIndex ?? null,
-    knownRecoveryTerm: call.knownRecoveryTerm ?? 0,
-  };
-}
-
-/** A node must not accept a request that it can't serve. */
-function toRequest(request: Request): Request {
-  if (!isKnown(request)) throw new CodecError("a request is of no known kind");
-  return request;
+  // A node must not accept a request that it can't serve.
+  if (!isKnown(call.request)) throw new CodecError("a request is of no known kind");
+  return call;
 }
 
 /** A reply, and when its request came to the node, ms on the node's clock. */
 export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
-  /** Null: a node of the previous version does not say it. */
-  readonly arrivedAt: number | null;
+  readonly arrivedAt: number;
 }
 
-/** The members come second. The previous version reads and sends only the first. */
+/** A reply as the body of an answer. */
 export const encodeReply = ({ answer, members, arrivedAt }: DatedReply): Uint8Array =>
   pack([answer, members, arrivedAt]);
 
 /** Decodes what `encodeReply` gave, as an answer to `request`. Throws `CodecError`. */
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
-  const [answer, members = null, arrivedAt = null] = unpack(body);
+  const [answer, members, arrivedAt] = unpack(body);
   return {
     answer: answerTo(request, toAnswer(withMember<Answer>(answer, "kind"))),
-    members: members === null ? null : toMembers(members),
-    arrivedAt: toNullable(arrivedAt, toNatural),
+    members: members === null ? null : withMember<Members>(members, "configurationIndex"),
+    arrivedAt: toNatural(arrivedAt),
   };
 }
 
-/** Of any version. The previous one sends only where a log begins: all else gets its default. */
+/** An answer with only such failures as this program knows. */
 function toAnswer(answer: Answer): Answer {
   if (answer.kind === "failure") return toFailure(answer);
-  if (answer.kind === "outcomes") {
-    return {
-      ...answer,
-      answers: answer.answers.map((one) => (one.kind === "failure" ? toFailure(one) : one)),
-    };
-  }
-  if (answer.kind !== "result") return answer;
-  const { result } = answer;
-  if (result.kind !== "page" && result.kind !== "description") return answer;
-  const sent: { readonly state?: LogState; readonly earliest?: Seq } = result;
-  if (sent.state !== undefined) return answer;
-  const state = plainState(sent.earliest ?? toSeq(0), 0);
-  const unsaid = { log: toIndex(0), bytes: 0, timestamp: 0 };
-  return { ...answer, result: { ...unsaid, ...result, state } };
+  if (answer.kind !== "outcomes") return answer;
+  return { ...answer, answers: answer.answers.map((one) => (one.kind === "failure" ? toFailure(one) : one)) };
 }
 
 /** A newer node may have reasons that this program does not know. They mean that nothing happened. */
 function toFailure(failure: Failure): Failure {
   const isKnownReason = failureReasons.includes(failure.reason);
   return isKnownReason ? failure : { ...failure, reason: "upgrade-under-way" };
-}
-
-/** The previous version does not send the recovery's term. */
-function toMembers(value: unknown): Members {
-  const members = withMember<Members>(value, "configurationIndex");
-  return { ...members, recoveryTerm: members.recoveryTerm ?? 0 };
 }
 
 /** Both ends are this program, at most one version apart, so only the outline is checked. */

@@ -69,12 +69,12 @@ export interface Status {
   readonly handedOver: HandOver | null;
   /** The newest format of entries that it understands. */
   readonly format: number;
-  /** Its wall clock, ms since the epoch. Not from a node of an older version. */
-  readonly clock?: number;
+  /** Its wall clock, ms since the epoch. */
+  readonly clock: number;
   /** The node sleeps: it does nothing until it is needed. */
   readonly asleep: boolean;
   readonly counters: Counters;
-  /** Only from a node in its object, and not from one of an older version. */
+  /** Only from a node in its object. */
   readonly measures?: Measures;
 }
 

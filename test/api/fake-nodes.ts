@@ -117,6 +117,7 @@ export class FakeNodes implements Nodes {
       ...{ commitIndex: index, lastIndex: index, peers, corruptEntries: 0 },
       ...{
         format: newestFormat,
+        clock: this.clock,
         asleep: this.asleep.has(nameOf(address)),
         counters: { alarms: 1, calls: 2, rows: 3 },
       },

@@ -87,7 +87,7 @@ it("the end of a group has its moment and its slots, and a backup of several gro
 
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
-  expect((await read(frame(pack(["timberline-backup", 3, "main", 0]))))[1]).toBe("newer");
+  expect((await read(frame(pack(["timberline-backup", 2, "main", 0]))))[1]).toBe("newer");
   expect(await read(encodePart({ kind: "head", cluster: "main", since: 1, recoveryTerm: 0 }))).toEqual([
     1,
     "cut",

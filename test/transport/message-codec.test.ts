@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { CodecError } from "../../src/log/codec-error.ts";
 import { pack, unpack } from "../../src/log/packed.ts";
 import { firstFormat } from "../../src/raft/format.ts";
 import type { Message } from "../../src/raft/messages.ts";
@@ -15,8 +16,13 @@ test("a follower's answer says how large its storage is, and which entries it un
   expect(decodeMessages(encodeMessages([accepted]))).toEqual([accepted]);
 });
 
-test("the answer of the last release says neither", () => {
-  const [fields] = unpack(encodeMessages([accepted])) as readonly (readonly unknown[])[];
-  const unsaid = { storageBytes: 0, format: firstFormat };
-  expect(decodeMessages(pack([fields?.slice(0, -2)]))).toEqual([{ ...accepted, ...unsaid }]);
+const [fields = []] = unpack(encodeMessages([accepted])) as readonly (readonly unknown[])[];
+
+test("fields that a later version adds are ignored", () => {
+  expect(decodeMessages(pack([[...fields, "later"]]))).toEqual([accepted]);
+});
+
+test("a message that lacks a field, or is of an unknown type, is refused", () => {
+  expect(() => decodeMessages(pack([fields.slice(0, -1)]))).toThrow(CodecError);
+  expect(() => decodeMessages(pack([fields.with(0, 99)]))).toThrow(CodecError);
 });

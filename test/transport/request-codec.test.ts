@@ -2,23 +2,14 @@ import { describe, expect, test } from "vitest";
 import { CodecError } from "../../src/log/codec-error.ts";
 import { createCommand } from "../../src/log/commands.ts";
 import { pack } from "../../src/log/packed.ts";
-import { plainSettings } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
-import {
-  decodeCall,
-  decodeReply,
-  encodeCall,
-  encodeReply,
-  type NodeCall,
-} from "../../src/transport/request-codec.ts";
+import { decodeCall, decodeReply, encodeCall, encodeReply } from "../../src/transport/request-codec.ts";
 
 const request = { kind: "read-index" } as const;
 const answer: Answer = { kind: "read-index", index: toIndex(7) };
-const oldCall = { request, timeoutMs: 100, forwarded: true };
-const call = { ...oldCall, knownRecoveryTerm: 1 };
-const oldMembers = { members: [{ id: 4, region: "oc" }], configurationIndex: toIndex(9) };
-const members = { ...oldMembers, recoveryTerm: 1 };
+const call = { request, timeoutMs: 100, forwarded: true, knownIndex: null, knownRecoveryTerm: 1 };
+const members = { members: [{ id: 4, region: "oc" }], configurationIndex: toIndex(9), recoveryTerm: 1 };
 
 describe("a call and its reply", () => {
   test.each([toIndex(9), null])("decode to the encoded ones: known %j", (knownIndex) => {
@@ -30,44 +21,18 @@ describe("a call and its reply", () => {
     expect(decodeReply(request, encodeReply(reply))).toEqual(reply);
   });
 
-  test("of previous versions have no members, or no recovery", () => {
-    expect(decodeCall(pack([oldCall]))).toEqual({ ...oldCall, knownIndex: null, knownRecoveryTerm: 0 });
-    expect(decodeReply(request, pack([answer]))).toEqual({ answer, members: null, arrivedAt: null });
-    const told = decodeReply(request, pack([answer, oldMembers]));
-    expect(told).toMatchObject({ answer, members: { ...oldMembers, recoveryTerm: 0 } });
-  });
-
-  test("of the previous version, without states of logs, are completed with defaults", () => {
-    const old = { kind: "description", name: "a", earliest: 3, tail: 5, createdAt: 7, timestamp: 8 };
-    const query = { kind: "describe", name: "a" } as const;
-    const asked = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-    const { answer: completed } = decodeReply(asked, pack([{ kind: "result", result: old, index: 9 }]));
-    expect(completed).toMatchObject({
-      result: { ...old, bytes: 0, state: { earliest: 3, closed: false, contentType: null, fork: null } },
-    });
-    const create = { kind: "command", command: { kind: "create", name: "a" } };
-    expect(decodeCall(pack([{ ...oldCall, request: create }])).request).toEqual({
-      kind: "command",
-      command: createCommand("a"),
-    });
-  });
-
-  test("of the previous version lack the rule of the archive, and that version can't read one with a rule", () => {
-    const { archive, ...settings } = plainSettings;
-    const create = (one: object) => ({ kind: "command", command: { ...createCommand("a"), settings: one } });
-    const old = decodeCall(pack([{ ...oldCall, request: create(settings) }]));
-    expect(old.request).toEqual(create(plainSettings));
-    const sent = (one: object) => encodeCall({ ...call, request: create(one), knownIndex: null } as NodeCall);
-    const ruled = { ...settings, archive: { ...archive, afterBytes: 1 } };
-    expect([plainSettings, ruled].map((one) => sent(one)[1])).toEqual([2, 3]);
+  test("of a later version may have more members and fields", () => {
+    expect(decodeCall(pack([{ ...call, later: 1 }, "later"]))).toMatchObject(call);
+    const reply = decodeReply(request, pack([{ ...answer, later: 1 }, members, 5, "later"]));
+    expect(reply).toMatchObject({ answer, members, arrivedAt: 5 });
   });
 
   test("of a later version with an unknown failure say that an upgrade is under way", () => {
     const later = { kind: "failure", reason: "later", leader: 2 };
     const known = { ...later, reason: "upgrade-under-way" };
     const append = { kind: "commands", commands: [createCommand("a")] } as const;
-    expect(decodeReply(append, pack([later])).answer).toEqual(known);
-    const each = pack([{ kind: "outcomes", answers: [later] }]);
+    expect(decodeReply(append, pack([later, null, 5])).answer).toEqual(known);
+    const each = pack([{ kind: "outcomes", answers: [later] }, null, 5]);
     expect(decodeReply(append, each).answer).toEqual({ kind: "outcomes", answers: [known] });
   });
 
@@ -77,15 +42,20 @@ describe("a call and its reply", () => {
     { kind: "commands", commands: [createCommand("a"), { kind: "later", name: "a" }] },
     { kind: "query", query: { kind: "later" }, consistency: "local", minIndex: 0 },
   ])("of a later version with an unknown request are refused: %j", (later) => {
-    expect(() => decodeCall(pack([{ ...oldCall, request: later }]))).toThrow(CodecError);
+    expect(() => decodeCall(pack([{ ...call, request: later }]))).toThrow(CodecError);
   });
 
-  test.each([[[]], [[null]], [["answer"]], [[{}]], [[answer, {}]], [[answer, 4]]])(
-    "of fields %j are refused",
-    (fields) => {
-      expect(() => decodeReply(request, pack(fields))).toThrow(CodecError);
-    },
-  );
+  test.each([
+    [[]],
+    [[null, null, 5]],
+    [["answer", null, 5]],
+    [[{}, null, 5]],
+    [[answer, {}, 5]],
+    [[answer, 4, 5]],
+    [[answer, null]],
+  ])("of fields %j are refused", (fields) => {
+    expect(() => decodeReply(request, pack(fields))).toThrow(CodecError);
+  });
 
   const command = { kind: "command", command: createCommand("a") } as const;
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;

@@ -3,7 +3,7 @@ import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/log/records.ts";
 import { bootstrapIdentity } from "../../src/raft/identity.ts";
-import { abortNode } from "../../src/transport/object.ts";
+import { abortNode, prepareNode } from "../../src/transport/object.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";
@@ -41,19 +41,12 @@ describe("a node that belongs to no cluster", () => {
     expect(await cluster.status(1)).toBeNull();
   });
 
-  it("is set up by a Worker of the version before, twice too, which knew voters only", async () => {
+  it("is set up twice with the same identity", async () => {
     const cluster = new TestCluster(1);
-    const body = JSON.stringify({
-      ...{ cluster: cluster.name, id: 1, regions: ["weur"] },
-      configuration: { voters: [1] },
-    });
-    const prepare = async () =>
-      (await cluster.stub(1).fetch("https://node/prepare", { method: "POST", body })).json();
-    expect(await prepare()).toBe(true);
-    expect(await prepare()).toBe(true);
-    expect(await cluster.status(1)).toMatchObject({
-      identity: bootstrapIdentity(cluster.name, 1, ["weur"]),
-    });
+    const identity = bootstrapIdentity(cluster.name, 1, ["weur"]);
+    expect(await prepareNode(env.NODES, cluster.member(1), identity)).toBe(true);
+    expect(await prepareNode(env.NODES, cluster.member(1), identity)).toBe(true);
+    expect(await cluster.status(1)).toMatchObject({ identity });
   });
 
   it("answers a body that is no message with 400", async () => {

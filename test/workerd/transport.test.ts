@@ -1,6 +1,5 @@
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { CodecError } from "../../src/log/codec-error.ts";
 import { encodeRecords } from "../../src/log/records.ts";
 import { Bill } from "../../src/node/bill.ts";
 import { ObjectHost, type ObjectParts } from "../../src/node/object-host.ts";
@@ -13,18 +12,10 @@ import {
   sendMessages,
 } from "../../src/transport/object.ts";
 import type { Request as NodeRequest } from "../../src/transport/protocol.ts";
-import { decodeCall, decodeReply, encodeCall, encodeReply } from "../../src/transport/request-codec.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 
 const options = { timeoutMs: 10_000, forwarded: false, knownIndex: null, knownRecoveryTerm: 0 };
-const answer = { kind: "failure", reason: "busy", leader: null } as const;
-
-/** How a request comes to a node, and what the node gives back. */
-interface Seen {
-  readonly method: string;
-  readonly bodyBytes: number;
-}
 
 /** A node whose object does what this function says. */
 function linkTo(node: (request: Request) => Promise<Response>): NodeLink {
@@ -120,46 +111,11 @@ describe("an error of the platform", () => {
   });
 });
 
-/** As the version before: it looks for a call in the body alone. */
-function previousVersion(seen: Seen[]): NodeLink {
-  return linkTo(async (request) => {
-    const body = new Uint8Array(await request.arrayBuffer());
-    seen.push({ method: request.method, bodyBytes: body.length });
-    try {
-      decodeCall(body);
-      return new Response(encodeReply({ answer, members: null, arrivedAt: null }));
-    } catch (error) {
-      if (error instanceof CodecError) return new Response(error.message, { status: 400 });
-      throw error;
-    }
-  });
-}
-
-describe("while versions mix,", () => {
-  const request = appendOf("a", "x", null);
-
-  it("a node of the version before gets the call in a body, and carries it out once", async () => {
-    const seen: Seen[] = [];
-    expect((await askNode(previousVersion(seen), request, options)).answer).toEqual(answer);
-    const { length } = encodeCall({ request: { ...request, beganAt: null } as NodeRequest, ...options });
-    expect(seen).toEqual([
-      { method: "POST", bodyBytes: 0 },
-      { method: "POST", bodyBytes: length },
-    ]);
-  });
-
-  it("a node of the version before that does not know the request is told apart: nothing happened", async () => {
-    const later = { kind: "command", command: { kind: "later", name: "a" } } as unknown as NodeRequest;
-    expect(await askNode(previousVersion([]), later, options)).toMatchObject({
-      answer: { kind: "failure", reason: "upgrade-under-way" },
-    });
-  });
-
-  it("a caller of the version before gets the answer in a body", async () => {
-    const body = encodeCall({ request, ...options });
-    const response = await new TestCluster(1).stub(1).fetch("https://node/call", { method: "POST", body });
-    const reply = decodeReply(request, new Uint8Array(await response.arrayBuffer()));
-    expect(reply.answer).toMatchObject({ reason: "no-such-cluster" });
+it("a node that does not know a request of a later version is told apart: nothing happened", async () => {
+  const later = { kind: "command", command: { kind: "later", name: "a" } } as unknown as NodeRequest;
+  const link = linkOf(env.NODES, new TestCluster(1).member(1));
+  expect(await askNode(link, later, options)).toMatchObject({
+    answer: { kind: "failure", reason: "upgrade-under-way" },
   });
 });
 

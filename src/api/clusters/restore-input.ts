@@ -18,7 +18,6 @@ import {
   WRITER_SEQ_LENGTH_MAX,
 } from "../../log/limits.ts";
 import { unpack } from "../../log/packed.ts";
-import { archiveByDefault } from "../../log/state.ts";
 import { type RestoreCommand, toSeq } from "../../log/types.ts";
 import { membersIn } from "./packed-members.ts";
 
@@ -77,7 +76,7 @@ const finish = z.strictObject({
     fencingToken: fencingToken.nullable(),
     writerSeq: text.max(WRITER_SEQ_LENGTH_MAX).nullable(),
     retention: z.strictObject({ ageMs: bound, bytes: bound, records: bound }),
-    archive: archive.default(archiveByDefault),
+    archive,
     ttlSeconds: z.int().min(0).max(TTL_SECONDS_MAX).nullable(),
     expiresAt: time.nullable(),
   }),

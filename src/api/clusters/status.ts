@@ -287,7 +287,7 @@ function memberOf({ id, region }: NodeAddress, { found, errors, leader, configur
   const own = { ...log, corrupt_entries: corruptEntries };
   const work = {
     format,
-    ...(clock !== undefined && { clock }),
+    clock,
     asleep,
     counters,
     ...loadOf(status.load),
@@ -296,7 +296,7 @@ function memberOf({ id, region }: NodeAddress, { found, errors, leader, configur
   return { id, region, part, state, role, term, ...own, ...work, ...seen };
 }
 
-/** Not known of a node of an older version. */
+/** What a node has measured of its storage. A prepared one knows only its size. */
 function storageOf({ measures }: Status): Partial<Member> {
   const { storageBytes, storageLimitBytes, storageDeadBytes, damagedRows } = measures ?? {};
   return {

@@ -1,5 +1,4 @@
 import * as z from "../../http/zod.ts";
-import { archiveByDefault } from "../../log/state.ts";
 import type { LogState } from "../../log/types.ts";
 import type { Description } from "../../transport/protocol.ts";
 import { archive, retention } from "./input.ts";
@@ -92,14 +91,12 @@ export function logOf({ name, tail, bytes, timestamp, state }: Description): z.i
 
 export function stateOf(state: LogState): z.infer<z.ZodObject<typeof stateShape>> {
   const { ageMs: age_ms, bytes, records } = state.retention;
-  // A node of the previous version knows no archive.
-  const { archive: rule = archiveByDefault, archived = state.start }: Partial<LogState> = state;
-  const { afterBytes: after_bytes, afterAgeMs: after_age_ms } = rule;
+  const { afterBytes: after_bytes, afterAgeMs: after_age_ms } = state.archive;
   return {
     ...{ earliest: state.earliest, closed: state.closed, fencing_token: state.fencingToken },
     ...{ content_type: state.contentType, ttl_s: state.ttlSeconds, expires_at: state.expiresAt },
     retention: { age_ms, bytes, records },
-    ...{ archive: { after_bytes, after_age_ms }, archived },
+    ...{ archive: { after_bytes, after_age_ms }, archived: state.archived },
     fork: state.fork === null ? null : { source: state.fork.sourceName, start: state.start },
     created_at: state.createdAt,
   };

@@ -2,7 +2,7 @@ import type { Measures, TenantMeasures } from "../../transport/measures.ts";
 import type { Member } from "../clusters/status.ts";
 import { countSamples, durationSamples, type Metric, type Sample } from "./exposition.ts";
 
-/** A member's state, and what it has counted: nothing if it does not answer, or is of an older version. */
+/** A member's state, and what it has counted: nothing if it does not answer. */
 export interface Measured {
   readonly member: Member;
   readonly measures: Measures;

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { type Part, partsOf } from "../../../src/backup/parts.ts";
 import { pack } from "../../../src/log/packed.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
-import { keepAll } from "../../../src/log/state.ts";
+import { archiveByDefault, keepAll } from "../../../src/log/state.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { Harness, problem } from "../harness.ts";
 
@@ -119,7 +119,7 @@ describe("a restore", () => {
   const wrongText = encodeRecords([{ format: "text", headers: [], value: new Uint8Array([0xff]) }]);
   const finish = (writerSeq: string) => {
     const settings = { retention: keepAll, ttlSeconds: null, expiresAt: null, fencingToken: null, writerSeq };
-    const state = { earliest: 0, closed: false, closedBy: null, ...settings };
+    const state = { earliest: 0, closed: false, closedBy: null, archive: archiveByDefault, ...settings };
     return { kind: "finish", tail: 1, state, timestamp: 1, producer: null, deleted: false };
   };
   const step = (one: object, name = "b") => ({ kind: "restore", name, from, step: one });

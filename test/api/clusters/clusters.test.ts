@@ -208,7 +208,7 @@ describe("the status of a cluster", () => {
     const awake = { corrupt_entries: 0, format: newestFormat, asleep: false, counters };
     const load = { requests: 1, waiting_readers: 2, queued_bytes: 3, uncommitted_bytes: 4 };
     const indexes = { commit_index: 1, last_index: 1, last_term: 1, snapshot_index: 0 };
-    const started = { state: "started", term: 1, ...indexes, ...awake, ...load };
+    const started = { state: "started", term: 1, clock: api.nodes.clock, ...indexes, ...awake, ...load };
     const follows = { silent_ms: 5, mode: "replicate", append_share: 0 };
     expect(json).toEqual({
       ...{ name: "main", leader: 2, term: 1, commit_index: 1, quiesced: false },

@@ -40,6 +40,7 @@ function stepsAt(first: number) {
     ...{ fencingToken: fc.constant(null), writerSeq: fc.constant(null) },
     ...{ ttlSeconds: fc.option(upTo(TTL_SECONDS_MAX)), expiresAt: fc.option(time) },
     retention: fc.record({ ageMs: bound, bytes: bound, records: bound }),
+    archive: fc.constant({ afterBytes: null, afterAgeMs: null }),
   });
   const finish = fc.record({
     kind: fc.constant("finish"),
