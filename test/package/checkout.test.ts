@@ -15,6 +15,6 @@ test("the first npx timberline in a checkout does not build it again", async () 
   const { stdout } = await promisify(execFile)("npx", ["--cache", cache, "timberline", "--version"], {
     cwd: root,
   });
-  expect(stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
+  expect(stdout).toMatch(/^\d+\.\d+\.\d+(-rc\.\d+)?\n$/);
   expect(builtAt()).toBe(before);
 });
