@@ -42,8 +42,8 @@ export async function loseMajority(scene: Scene): Promise<void> {
 /** Cuts the node with the newest log off from the others. `regions`: where the others are. */
 async function split(scene: Scene) {
   const { url } = scene.cluster;
-  // The first use of the archive raises the format of entries, which needs all members. The far Worker also learns who they are.
-  await askFar(scene, "PUT", "/v1/logs/with-archive", { archive: { after_bytes: volumeLength } });
+  // The far Worker learns who the members are.
+  await askFar(scene, "PUT", "/v1/logs/before-the-split", {});
   const nodes = (await statusOf(url)).members.map(({ id }) => id);
   // Nothing is committed while the survivor is chosen.
   await cut(scene, between(nodes, nodes));
