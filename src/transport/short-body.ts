@@ -11,7 +11,7 @@ export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | 
 }
 
 /** The body in a message's headers; null if it has none there. */
-export function bodyInHeaders({ headers }: Request | Response): Uint8Array | null {
+export function bodyInHeaders({ headers }: { readonly headers: Headers }): Uint8Array | null {
   const text = headers.get(header);
   return text === null ? null : Uint8Array.fromBase64(text);
 }
