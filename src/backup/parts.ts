@@ -1,7 +1,7 @@
 import { CodecError } from "../log/codec-error.ts";
 import { pack, toList, toNatural, toText, unpack } from "../log/packed.ts";
 import { SLOTS } from "../log/slot.ts";
-import { isIntact } from "../raft/entry.ts";
+import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { fromEntry, toEntry } from "../transport/message-codec.ts";
 import { BackupError } from "./backup-error.ts";

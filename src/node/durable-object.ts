@@ -1,6 +1,6 @@
 import { DurableObject } from "cloudflare:workers";
 import { CodecError } from "../log/codec-error.ts";
-import type { Identity } from "../raft/identity.ts";
+import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import { softInvariants } from "../soft-invariant.ts";
 import { Ballast, isFullError } from "../storage/ballast.ts";

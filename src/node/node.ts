@@ -2,10 +2,11 @@ import {
   type Configuration,
   type ConfigurationMark,
   compareMarks,
+  type Identity,
+  isSameIdentity,
   markOf,
   votersOf,
 } from "../raft/configuration.ts";
-import { type Identity, isSameIdentity } from "../raft/identity.ts";
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";

@@ -1,5 +1,5 @@
 import { membersOf } from "../raft/configuration.ts";
-import { isIntact } from "../raft/entry.ts";
+import { isIntact } from "../raft/messages.ts";
 import type { Raft } from "../raft/raft.ts";
 import { type Entry, type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { RowPlace, Storage } from "../storage/contract.ts";

@@ -1,12 +1,9 @@
-import { invariant } from "./invariant.ts";
 import { advanceMembership, noteCatchUp } from "./membership.ts";
 import type { AppendEntriesAccepted, AppendEntriesRejected, InstallSnapshotResponse } from "./messages.ts";
-import { acceptedUpTo, type Progress, probeFrom } from "./progress.ts";
-import { reachedByMajority } from "./quorum.ts";
-import { beginSnapshot, toldOfSnapshot } from "./send-snapshot.ts";
-import { type Leader, lastIndexWithTermAtMost, type State } from "./state.ts";
-import { type Index, type NodeId, toIndex } from "./types.ts";
-import { releaseCommitted } from "./uncommitted.ts";
+import { acceptedUpTo, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
+import { beginSnapshot, toldOfSnapshot } from "./snapshot.ts";
+import { type Leader, lastIndexWithTermAtMost, releaseCommitted, type State } from "./state.ts";
+import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** The peer's log matches the leader's up to the end of the sent entries. */
 export function onAccepted(state: State, leader: Leader, message: AppendEntriesAccepted, now: number): void {

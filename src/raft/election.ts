@@ -8,8 +8,8 @@ import type {
   RequestVoteResponse,
   TimeoutNow,
 } from "./messages.ts";
-import { wake } from "./quiesce.ts";
-import { electionResult } from "./quorum.ts";
+import { electionResult } from "./progress.ts";
+import { wake } from "./sleep.ts";
 import {
   becomeFollower,
   configurationBefore,

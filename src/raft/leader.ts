@@ -1,11 +1,23 @@
 import { membersOf } from "./configuration.ts";
-import { createEntry } from "./entry.ts";
-import { absentProgress, createProgress, type Progress, settledProgress } from "./progress.ts";
-import { reachedByMajority } from "./quorum.ts";
+import { createEntry } from "./messages.ts";
+import {
+  absentProgress,
+  createProgress,
+  type Progress,
+  reachedByMajority,
+  settledProgress,
+} from "./progress.ts";
 import { noReads } from "./reads.ts";
-import { append, type CatchUp, type Leader, type State, takeRole } from "./state.ts";
+import {
+  addProposal,
+  append,
+  type CatchUp,
+  type Leader,
+  noProposals,
+  type State,
+  takeRole,
+} from "./state.ts";
 import { type Index, type NodeId, type QuiesceMark, toIndex } from "./types.ts";
-import { addProposal, noProposals } from "./uncommitted.ts";
 
 /** Opens its term with a no-op, which also commits the entries of earlier terms (paper §8). */
 export function becomeLeader(state: State, now: number): void {

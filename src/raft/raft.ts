@@ -1,34 +1,27 @@
 import { onOwnLogDurable } from "./answers.ts";
-import { boot, type RaftInit } from "./boot.ts";
-import { compact } from "./compact.ts";
-import { doWhatIsDue, dueAt } from "./due.ts";
-import { changesLog, takeEffects } from "./effects.ts";
-import { onOwnVoteDurable } from "./election.ts";
+import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
+import { campaign, canLead, onOwnVoteDurable } from "./election.ts";
 import { firstFormat } from "./format.ts";
-import { dismissStranger, isHeard } from "./heard.ts";
-import { invariant } from "./invariant.ts";
-import { appendCommand, appendNoop } from "./leader.ts";
+import { appendCommand, appendNoop, quorumHeardAt } from "./leader.ts";
 import {
   appendConfiguration,
   type ChangeRefusal,
+  forceRecovery,
   type MembersChange,
   nextConfiguration,
+  type RecoveryRefusal,
   raiseFormat,
 } from "./membership.ts";
 import type { Message } from "./messages.ts";
 import { probeFrom } from "./progress.ts";
-import { keepAwake, mayQuiesce, wake } from "./quiesce.ts";
 import { beginRead, settleReads } from "./reads.ts";
 import type { DurableMark, NotTaken, Ready } from "./ready.ts";
-import { receive } from "./receive.ts";
-import { forceRecovery, type RecoveryRefusal } from "./recovery.ts";
-import { replicate } from "./replicate.ts";
-import { pauseSnapshot } from "./send-snapshot.ts";
-import { soundnessOf } from "./sound.ts";
-import { type Asker, type State, termAt } from "./state.ts";
-import { beginTransfer, endLateTransfer } from "./transfer.ts";
-import { type Index, type NodeId, type Term, toIndex } from "./types.ts";
-import { hasRoom } from "./uncommitted.ts";
+import { dismissStranger, isHeard, receive, soundnessOf } from "./receive.ts";
+import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
+import { keepAwake, mayQuiesce, probesAt, quiescesAt, wake } from "./sleep.ts";
+import { compact, pauseSnapshot } from "./snapshot.ts";
+import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
+import { type Index, invariant, type NodeId, type Term, toIndex } from "./types.ts";
 
 /**
  * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version) as a
@@ -259,4 +252,37 @@ export class Raft {
   #expectAwake(): void {
     invariant(this.#state.quiesce === null, "`wake` was not called before a request");
   }
+}
+
+/**
+ * Does what is due: starts an election, steps down if no majority was heard, gives up a transfer that did not succeed.
+ */
+function doWhatIsDue(state: State, now: number): void {
+  const { role } = state;
+  if (state.quiesce !== null) {
+    // Every tick probes: a leader that has lost its memory does not know when it last did.
+    if (role.name === "leader") probeAbsent(state, role, now);
+  } else if (role.name !== "leader") {
+    if (now >= state.electionDeadline) campaign(state, now);
+  } else if (now >= quorumDeadline(state, role, now)) {
+    becomeFollower(state, state.currentTerm, null, now, "no-majority-heard");
+  } else {
+    endLateTransfer(role, now);
+  }
+}
+
+/** When a leader that hears from no majority must step down (thesis §6.2). */
+function quorumDeadline(state: State, leader: Leader, now: number): number {
+  const { checkQuorum, electionTimeoutMs } = state.options;
+  return checkQuorum ? quorumHeardAt(state, leader, now) + electionTimeoutMs : Number.POSITIVE_INFINITY;
+}
+
+/** When something is next due, heartbeats included. Null: never. */
+function dueAt(state: State): number | null {
+  const { quiesce, role, options, electionDeadline } = state;
+  if (quiesce !== null) return role.name === "leader" ? probesAt(state, role) : null;
+  if (role.name !== "leader") return canLead(state) ? electionDeadline : null;
+  if (role.peers.size === 0) return quiescesAt(state, role);
+  const heartbeats = [...role.peers.values()].map(({ sentAt }) => sentAt + options.heartbeatMs);
+  return Math.min(...heartbeats);
 }

@@ -1,4 +1,4 @@
-import { reachedByMajority, reachedByReadQuorum } from "./quorum.ts";
+import { reachedByMajority, reachedByReadQuorum } from "./progress.ts";
 import type { Asker, Leader, PendingRead, PendingReads, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 

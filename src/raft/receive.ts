@@ -1,4 +1,5 @@
 import { onAccepted, onInstallSnapshotResponse, onRejected } from "./answers.ts";
+import { compareMarks, isMember, markOf } from "./configuration.ts";
 import {
   hasLiveLeader,
   onPreVote,
@@ -9,13 +10,28 @@ import {
   onTimeoutNow,
   traceVote,
 } from "./election.ts";
-import { onAppendEntries } from "./follower.ts";
-import { onInstallSnapshot } from "./install-snapshot.ts";
-import { invariant } from "./invariant.ts";
-import type { Message, Removed } from "./messages.ts";
-import { disturbs, markPresent, wake } from "./quiesce.ts";
-import { becomeFollower, resetElectionDeadline, type State } from "./state.ts";
-import { toIndex } from "./types.ts";
+import { newestFormat } from "./format.ts";
+import {
+  type AppendEntries,
+  type InstallSnapshot,
+  isIntact,
+  type Message,
+  type Removed,
+  segmentChecksum,
+} from "./messages.ts";
+import { becomeQuiesced, disturbs, markPresent, wake } from "./sleep.ts";
+import { onInstallSnapshot } from "./snapshot.ts";
+import {
+  adoptConfiguration,
+  append,
+  becomeFollower,
+  committedConfiguration,
+  lastIndexWithTermAtMost,
+  resetElectionDeadline,
+  type State,
+  termAt,
+} from "./state.ts";
+import { type Entry, type Index, invariant, toIndex } from "./types.ts";
 
 type OfTerm = Exclude<Message, Removed>;
 
@@ -128,4 +144,155 @@ function dispatchToLeader(state: State, message: AnswerToLeader, now: number): v
       onInstallSnapshotResponse(state, role, message, now);
       break;
   }
+}
+
+/**
+ * A node hears only members, and nodes that show a newer configuration than its own: they may have become members
+ * since. A removed node can't show one, so it does not depose the leader. A leader that removes itself is heard to the
+ * end: it acts by a configuration that it is not in.
+ */
+export function isHeard(state: State, message: Message): boolean {
+  const { configuration, configurationIndex, base, role } = state;
+  if (isMember(configuration, message.from)) return true;
+  if (role.name === "leader" && role.peers.has(message.from)) return true;
+  if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);
+  const isLeaders = message.type === "AppendEntries" || message.type === "InstallSnapshot";
+  const isLeaving = isLeaders && configurationIndex > base.index;
+  const { recoveryTerm, configurationIndex: index } = message;
+  const newer = compareMarks({ recoveryTerm, index }, markOf(state));
+  return newer > 0 || (isLeaving && newer === 0);
+}
+
+function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): boolean {
+  return from === leader && term === currentTerm;
+}
+
+/**
+ * Tells a node that is not in the committed configuration to stop: if it was removed, and asks for votes or leads an older term;
+ * or if it was given up by a forced recovery, whatever it asks. Nothing else changes here.
+ */
+export function dismissStranger(state: State, message: Message): void {
+  if (!("configurationIndex" in message)) return;
+  const { from: to } = message;
+  const asksForVotes = message.type === "PreVote" || message.type === "RequestVote";
+  if (asksForVotes) traceVote(state, message, "no-member");
+  const committed = committedConfiguration(state);
+  const { recoveryTerm, nextId } = committed;
+  const wasGivenUp = message.recoveryTerm < recoveryTerm;
+  if (
+    isMember(committed, to) ||
+    !(wasGivenUp || ((asksForVotes || message.term < state.currentTerm) && to < nextId))
+  )
+    return;
+  state.effects.messages.push({ type: "Removed", from: state.id, to, term: 0, recoveryTerm });
+}
+
+/** Whether a message arrived sound. */
+export interface Soundness {
+  /** If not, it is dropped like a lost message. */
+  readonly isSound: boolean;
+  /** How many entries arrived damaged; a segment counts as one. */
+  readonly damaged: number;
+}
+
+/** A message is sound if it is as its author wrote it, and if it could be right at all. */
+export function soundnessOf(message: Message): Soundness {
+  if (message.type === "AppendEntries") return soundnessOfEntries(message);
+  if (message.type !== "InstallSnapshot") return { isSound: true, damaged: 0 };
+  const isSound = isSoundSegment(message);
+  return { isSound, damaged: isSound ? 0 : 1 };
+}
+
+/** Entries must follow each other, and be as their author wrote them. */
+function soundnessOfEntries({ entries, prevIndex, prevTerm, term }: AppendEntries): Soundness {
+  const damaged = entries.filter((entry) => !isIntact(entry)).length;
+  const inOrder = entries.every((entry, i) => {
+    const termBefore = entries[i - 1]?.term ?? prevTerm;
+    return entry.index === prevIndex + 1 + i && entry.term >= termBefore && entry.term <= term;
+  });
+  return { isSound: damaged === 0 && inOrder, damaged };
+}
+
+/** Whether a segment is as its sender sent it, and valid. */
+function isSoundSegment(message: InstallSnapshot): boolean {
+  const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries, term } = message;
+  const last = entries.at(-1);
+  const inOrder = entries.every((entry, i) => {
+    const before = entries[i - 1] ?? { index: prevIndex, term: 0 };
+    return entry.index > before.index && entry.term >= before.term;
+  });
+  const hasRightEnds =
+    prevIndex < lastIndex &&
+    lastIndex <= snapshotIndex &&
+    lastTerm <= term &&
+    (last === undefined || (last.index <= lastIndex && last.term <= lastTerm));
+  return inOrder && hasRightEnds && entries.every(isIntact) && segmentChecksum(message) === message.checksum;
+}
+
+/** From the leader of the present term (paper figure 2, AppendEntries, receiver). */
+function onAppendEntries(state: State, message: AppendEntries): void {
+  // All before the snapshot's end is committed, so the leader has the same.
+  const isKnown = message.prevIndex < state.snapshot.index;
+  if (!isKnown && termAt(state, message.prevIndex) !== message.prevTerm) {
+    reject(state, message);
+    return;
+  }
+  const lastNewIndex = toIndex(message.prevIndex + message.entries.length);
+  take(state, message.entries);
+  // Never beyond the entries that this request proved to match: later entries may be another leader's.
+  const commitIndex = toIndex(Math.min(message.commitIndex, lastNewIndex));
+  if (commitIndex > state.commitIndex) state.commitIndex = commitIndex;
+  const { id: from, currentTerm: term } = state;
+  const { from: to, round } = message;
+  // A late heartbeat must not put a node to sleep that holds more by now.
+  if (message.quiesce && lastNewIndex === state.lastIndex) {
+    becomeQuiesced(state, { term, leader: to, index: lastNewIndex, round });
+  }
+  state.effects.messages.push({
+    type: "AppendEntriesAccepted",
+    from,
+    to,
+    term,
+    round,
+    matchIndex: lastNewIndex,
+    quiesced: state.quiesce !== null,
+    hasReaders: state.hasReaders,
+    storageBytes: state.storageBytes,
+    format: newestFormat,
+  });
+}
+
+/** Appends the new entries. Only a real conflict truncates: an old request may end before the log does. */
+function take(state: State, entries: readonly Entry[]): void {
+  const isNew = ({ index, term }: Entry): boolean =>
+    index > state.snapshot.index && termAt(state, index) !== term;
+  const firstNew = entries.findIndex(isNew);
+  const first = entries[firstNew];
+  if (first === undefined) return;
+  if (first.index <= state.lastIndex) truncateFrom(state, first.index);
+  append(state, entries.slice(firstNew));
+}
+
+function truncateFrom(state: State, index: Index): void {
+  invariant(index > state.commitIndex, `entry ${index} is committed and conflicts with the leader's`);
+  const lastTerm = termAt(state, toIndex(index - 1));
+  invariant(lastTerm !== null, `no entry before ${index}`);
+  state.trace?.({ kind: "truncation", from: index, to: state.lastIndex, why: "conflict" });
+  state.effects.truncateFrom = index;
+  state.lastIndex = toIndex(index - 1);
+  state.lastTerm = lastTerm;
+  if (state.configurationIndex >= index) adoptConfiguration(state, state.lastIndex);
+}
+
+/** A hint at the last entry that may match, so that the leader skips whole terms. */
+function reject(state: State, message: AppendEntries): void {
+  const { id: from, currentTerm: term, commitIndex } = state;
+  const { from: to, prevIndex, round } = message;
+  const reach = toIndex(Math.min(prevIndex, state.lastIndex));
+  const hintIndex = lastIndexWithTermAtMost(state, reach, message.prevTerm);
+  const hintTerm = termAt(state, hintIndex) ?? 0;
+  state.effects.messages.push({
+    type: "AppendEntriesRejected",
+    ...{ from, to, term, round, prevIndex, hintIndex, hintTerm, commitIndex },
+  });
 }

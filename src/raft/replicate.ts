@@ -1,12 +1,10 @@
-import { invariant } from "./invariant.ts";
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
-import { markAbsent, quiesce } from "./quiesce.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
-import { sendSegment } from "./send-snapshot.ts";
+import { markAbsent, quiesce } from "./sleep.ts";
+import { sendSegment } from "./snapshot.ts";
 import { type Leader, type State, termAt } from "./state.ts";
-import { tellTarget } from "./transfer.ts";
-import { type Entry, type NodeId, toIndex } from "./types.ts";
+import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** Entries in one message, at most: if a peer lacks a million entries, each round must not read them all. */
 const entriesMax = 1_024;
@@ -116,4 +114,28 @@ function send(
   progress.sentAt = now;
   progress.sentRound = round;
   progress.sentCommit = toIndex(Math.min(commitIndex, prevIndex + entries.length));
+}
+
+/** Begins to hand over to a peer. This replaces a transfer that was under way. */
+export function beginTransfer(state: State, leader: Leader, to: NodeId, now: number): void {
+  if (leader.transfer?.to === to) return;
+  leader.transfer = { to, deadline: now + state.options.electionTimeoutMs, isTold: false };
+}
+
+/** A target that can't catch up, or does not answer, must not keep the cluster from working. */
+export function endLateTransfer(leader: Leader, now: number): void {
+  if (leader.transfer !== null && now >= leader.transfer.deadline) leader.transfer = null;
+}
+
+/**
+ * Tells the target to campaign once it holds the whole log, and again with each heartbeat, in case the message was
+ * lost.
+ */
+function tellTarget(state: State, leader: Leader, heartbeatDue: boolean): void {
+  const { transfer } = leader;
+  if (transfer === null || (transfer.isTold && !heartbeatDue)) return;
+  if (leader.peers.get(transfer.to)?.matchIndex !== state.lastIndex) return;
+  const { id: from, currentTerm: term, lastIndex } = state;
+  state.effects.messages.push({ type: "TimeoutNow", from, to: transfer.to, term, lastIndex });
+  transfer.isTold = true;
 }

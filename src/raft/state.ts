@@ -1,5 +1,4 @@
 import { assertReadable, type Configuration, decodeConfiguration } from "./configuration.ts";
-import { invariant } from "./invariant.ts";
 import type { Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import type { ConfirmedRead, SnapshotWrite } from "./ready.ts";
@@ -7,6 +6,7 @@ import type { RaftTrace, RoleReason, TermReason } from "./trace.ts";
 import {
   type Entry,
   type Index,
+  invariant,
   type LogReader,
   type NodeId,
   type Options,
@@ -15,7 +15,6 @@ import {
   type Term,
   toIndex,
 } from "./types.ts";
-import type { Proposals } from "./uncommitted.ts";
 
 /** The role of a node. All else about it is in `State`. */
 export type Role =
@@ -279,4 +278,28 @@ export function becomeFollower(
   if (state.role.name !== "follower") resetElectionDeadline(state, now);
   takeRole(state, { name: "follower" }, why);
   state.leader = leader;
+}
+
+/** The leader's commands that are not committed yet, oldest first, so that their bytes can be bounded. */
+interface Proposals {
+  readonly waiting: { readonly index: Index; readonly bytes: number }[];
+  bytes: number;
+}
+
+export const noProposals = (): Proposals => ({ waiting: [], bytes: 0 });
+
+export function addProposal(proposals: Proposals, index: Index, bytes: number): void {
+  proposals.waiting.push({ index, bytes });
+  proposals.bytes += bytes;
+}
+
+/** A single command always fits, however large. */
+export function hasRoom(proposals: Proposals, bytes: number, bytesMax: number): boolean {
+  return proposals.waiting.length === 0 || proposals.bytes + bytes <= bytesMax;
+}
+
+export function releaseCommitted(proposals: Proposals, commitIndex: Index): void {
+  const firstLeft = proposals.waiting.findIndex(({ index }) => index > commitIndex);
+  const released = proposals.waiting.splice(0, firstLeft === -1 ? proposals.waiting.length : firstLeft);
+  for (const { bytes } of released) proposals.bytes -= bytes;
 }

@@ -1,7 +1,6 @@
 import { Problem } from "../http/problem.ts";
 import { within } from "../http/within.ts";
-import { isMember } from "../raft/configuration.ts";
-import { bootstrapIdentity, type Identity } from "../raft/identity.ts";
+import { bootstrapIdentity, type Identity, isMember } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { NodeAddress } from "../transport/object.ts";
 import type { Status } from "../transport/status.ts";

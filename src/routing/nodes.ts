@@ -1,4 +1,4 @@
-import type { Identity } from "../raft/identity.ts";
+import type { Identity } from "../raft/configuration.ts";
 import type { Index } from "../raft/types.ts";
 import type { AnswerOf } from "../transport/answer-of.ts";
 import type { Deletion, NodeAddress } from "../transport/object.ts";

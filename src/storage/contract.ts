@@ -1,6 +1,6 @@
 import type { LogId, Seq, StoredBatch } from "../log/types.ts";
 import type { Document, Life, LogView, Tail } from "../log/view.ts";
-import type { Identity, Phase } from "../raft/identity.ts";
+import type { Identity, Phase } from "../raft/configuration.ts";
 import type { Persist } from "../raft/ready.ts";
 import type { Entry, HardState, Index, LogReader, QuiesceMark, SnapshotMark, Term } from "../raft/types.ts";
 

@@ -1,6 +1,6 @@
 import { decodeLogEntry, encodeLogEntry } from "../log/entry-codec.ts";
 import { type LogId, toSeq } from "../log/types.ts";
-import { createEntry } from "../raft/entry.ts";
+import { createEntry } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import type { Sql, SqlValue } from "./database.ts";
 import type { CompactedRows, Milestone, Unread } from "./dead.ts";

@@ -1,7 +1,6 @@
 import { encodeLogState } from "../log/state-codec.ts";
-import { isIntact } from "../raft/entry.ts";
-import type { Entry, Index, Term } from "../raft/types.ts";
-import { toIndex } from "../raft/types.ts";
+import { isIntact } from "../raft/messages.ts";
+import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
 import type { Sql, SqlValue } from "./database.ts";
 import { StorageError } from "./error.ts";
 import { assertNoGap, isSwept, type LogRow } from "./row.ts";

@@ -1,6 +1,12 @@
-import type { Identity, Phase } from "../raft/identity.ts";
-import type { HardState, Index, NodeId, SnapshotMark } from "../raft/types.ts";
-import { type QuiesceMark, toIndex } from "../raft/types.ts";
+import type { Identity, Phase } from "../raft/configuration.ts";
+import {
+  type HardState,
+  type Index,
+  type NodeId,
+  type QuiesceMark,
+  type SnapshotMark,
+  toIndex,
+} from "../raft/types.ts";
 import type { Boot } from "./contract.ts";
 import type { Sql, SqlValue } from "./database.ts";
 import { StorageError } from "./error.ts";

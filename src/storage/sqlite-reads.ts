@@ -1,7 +1,6 @@
 import { type LogId, toSeq } from "../log/types.ts";
 import type { Life } from "../log/view.ts";
-import type { Entry, Index } from "../raft/types.ts";
-import { toIndex } from "../raft/types.ts";
+import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import type { BatchRange, Holding, LogHead, NameRange } from "./contract.ts";
 import type { Sql } from "./database.ts";
 import { recordsFrom, takeWithin } from "./prefix.ts";

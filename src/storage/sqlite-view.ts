@@ -1,8 +1,7 @@
 import type { LogId, Volume } from "../log/types.ts";
 import { toSeq } from "../log/types.ts";
 import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../log/view.ts";
-import type { Index } from "../raft/types.ts";
-import { toIndex } from "../raft/types.ts";
+import { type Index, toIndex } from "../raft/types.ts";
 import type { Sql } from "./database.ts";
 import { StorageError } from "./error.ts";
 import { isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";

@@ -1,6 +1,6 @@
 import type { LogId, StoredBatch } from "../log/types.ts";
 import type { Document, Life, LogView } from "../log/view.ts";
-import type { Identity } from "../raft/identity.ts";
+import type { Identity } from "../raft/configuration.ts";
 import { type Persist, voidsMark } from "../raft/ready.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type {

@@ -1,5 +1,5 @@
 import { isRefused } from "../log/outcome.ts";
-import type { Identity } from "../raft/identity.ts";
+import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "./answer-of.ts";

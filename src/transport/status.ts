@@ -1,5 +1,4 @@
-import type { Configuration, Part } from "../raft/configuration.ts";
-import type { Identity, Phase } from "../raft/identity.ts";
+import type { Configuration, Identity, Part, Phase } from "../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../raft/types.ts";
 import type { Measures } from "./measures.ts";
 

@@ -1,7 +1,11 @@
+import { noEffects } from "../../src/raft/boot.ts";
 import { type Configuration, membersOf, partOf, votersOf } from "../../src/raft/configuration.ts";
-import { noEffects } from "../../src/raft/effects.ts";
-import { type ChangeRefusal, type MembersChange, nextConfiguration } from "../../src/raft/membership.ts";
-import { forceRecovery } from "../../src/raft/recovery.ts";
+import {
+  type ChangeRefusal,
+  forceRecovery,
+  type MembersChange,
+  nextConfiguration,
+} from "../../src/raft/membership.ts";
 import type { Leader, State } from "../../src/raft/state.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
 import type { Answer, Members } from "../../src/transport/protocol.ts";

@@ -3,11 +3,17 @@ import { encodeLogEntry } from "../../src/log/entry-codec.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import type { Command } from "../../src/log/types.ts";
 import { evaluate } from "../../src/node/queries.ts";
-import { compareMarks, isMember } from "../../src/raft/configuration.ts";
-import { createEntry } from "../../src/raft/entry.ts";
+import {
+  bootstrapIdentity,
+  compareMarks,
+  type Identity,
+  isMember,
+  isSameIdentity,
+  type Phase,
+} from "../../src/raft/configuration.ts";
 import { newestFormat } from "../../src/raft/format.ts";
-import { bootstrapIdentity, type Identity, isSameIdentity, type Phase } from "../../src/raft/identity.ts";
 import type { MembersChange } from "../../src/raft/membership.ts";
+import { createEntry } from "../../src/raft/messages.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
 import type { AskOptions, Nodes } from "../../src/routing/nodes.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/state.ts";

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/commands.ts";
 import { Node } from "../../src/node/node.ts";
 import { evaluate } from "../../src/node/queries.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Tail } from "../../src/node/entry-bytes.ts";
-import { createEntry } from "../../src/raft/entry.ts";
+import { createEntry } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { persist } from "../storage/fixture.ts";
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { RecentEntries } from "../../src/node/recent-entries.ts";
-import { createEntry, isIntact } from "../../src/raft/entry.ts";
+import { createEntry, isIntact } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { begun, persist } from "../storage/fixture.ts";

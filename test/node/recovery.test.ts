@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
 import { Node } from "../../src/node/node.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { FakeHost } from "./fake-host.ts";

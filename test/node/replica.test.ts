@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type LogId, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/fan-out.ts";
 import { Node } from "../../src/node/node.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
 import { between } from "../raft/harness/messages.ts";

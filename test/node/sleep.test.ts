@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../src/log/commands.ts";
 import { Node } from "../../src/node/node.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { command, madeLog, noop } from "../storage/fixture.ts";

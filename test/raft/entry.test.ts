@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createEntry, isIntact } from "../../src/raft/entry.ts";
+import { createEntry, isIntact } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { bytesOf } from "./harness/entries.ts";
 

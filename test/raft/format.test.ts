@@ -4,8 +4,8 @@ import {
   encodeConfiguration,
   initialConfiguration,
 } from "../../src/raft/configuration.ts";
-import { createEntry } from "../../src/raft/entry.ts";
 import { firstFormat, newestFormat } from "../../src/raft/format.ts";
+import { createEntry } from "../../src/raft/messages.ts";
 import { type NodeId, noSnapshot, toIndex } from "../../src/raft/types.ts";
 import { Cluster, defaults } from "./harness/cluster.ts";
 import { between } from "./harness/messages.ts";

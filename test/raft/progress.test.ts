@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { firstFormat } from "../../src/raft/format.ts";
 import { acceptedUpTo, createProgress, type Progress, probeFrom } from "../../src/raft/progress.ts";
-import { beginSnapshot, toldOfSnapshot } from "../../src/raft/send-snapshot.ts";
+import { beginSnapshot, toldOfSnapshot } from "../../src/raft/snapshot.ts";
 import { toIndex } from "../../src/raft/types.ts";
 
 const indexes = (...values: readonly number[]) => values.map(toIndex);

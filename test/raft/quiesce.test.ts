@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { initialConfiguration } from "../../src/raft/configuration.ts";
 import type { AppendEntries, Message } from "../../src/raft/messages.ts";
-import { disturbs } from "../../src/raft/quiesce.ts";
 import { Raft } from "../../src/raft/raft.ts";
+import { disturbs } from "../../src/raft/sleep.ts";
 import { noSnapshot, type QuiesceMark, toIndex } from "../../src/raft/types.ts";
 import { Cluster, type ClusterSetup, defaults } from "./harness/cluster.ts";
 import { entriesOf } from "./harness/entries.ts";

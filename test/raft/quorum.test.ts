@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { initialConfiguration, isMember, isVoter } from "../../src/raft/configuration.ts";
-import { electionResult, reachedByMajority } from "../../src/raft/quorum.ts";
+import { electionResult, reachedByMajority } from "../../src/raft/progress.ts";
 
 const voters = (count: number): { voters: number[]; outgoing: number[] } => ({
   outgoing: [],

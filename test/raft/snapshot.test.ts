@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { encodeConfiguration, initialConfiguration } from "../../src/raft/configuration.ts";
-import { createEntry } from "../../src/raft/entry.ts";
+import { createEntry } from "../../src/raft/messages.ts";
 import { lastIndexWithTermAtMost, termAt } from "../../src/raft/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { Cluster } from "./harness/cluster.ts";

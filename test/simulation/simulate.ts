@@ -1,5 +1,5 @@
 import { CodecError } from "../../src/log/codec-error.ts";
-import { bootstrapIdentity, type Identity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity, type Identity } from "../../src/raft/configuration.ts";
 import { StorageError } from "../../src/storage/error.ts";
 import "../fatal-invariants.ts";
 import { Audit } from "./checks/audit.ts";

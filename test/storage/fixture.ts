@@ -14,9 +14,8 @@ import {
   type LogId,
   toSeq,
 } from "../../src/log/types.ts";
-import { encodeConfiguration } from "../../src/raft/configuration.ts";
-import { createEntry } from "../../src/raft/entry.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity, encodeConfiguration } from "../../src/raft/configuration.ts";
+import { createEntry } from "../../src/raft/messages.ts";
 import type { Persist } from "../../src/raft/ready.ts";
 import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";

@@ -5,7 +5,7 @@ import { appendCommand, createCommand } from "../../src/log/commands.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import { encodeRecords } from "../../src/log/records.ts";
 import type { ProducerTuple } from "../../src/log/types.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import {
   askNode,

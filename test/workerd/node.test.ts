@@ -2,7 +2,7 @@ import { abortAllDurableObjects, evictDurableObject, runDurableObjectAlarm } fro
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/log/records.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { abortNode, prepareNode } from "../../src/transport/object.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";

@@ -7,7 +7,7 @@ import type { Command } from "../../src/log/types.ts";
 import type { Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
 import { type NodeOptions, optionsFrom } from "../../src/node/options.ts";
-import { bootstrapIdentity } from "../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { Ballast } from "../../src/storage/ballast.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";

@@ -6,7 +6,7 @@ import { serve } from "../../http/route.ts";
 import type { Routes } from "../../http/routes.ts";
 import { MAIN } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import { reachedByMajority } from "../../raft/quorum.ts";
+import { reachedByMajority } from "../../raft/progress.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Api } from "../../routing/context.ts";
 import type { Survey } from "../../routing/survey.ts";

@@ -1,4 +1,4 @@
-import { createEntry } from "../../../src/raft/entry.ts";
+import { createEntry } from "../../../src/raft/messages.ts";
 import { type Entry, type Term, toIndex } from "../../../src/raft/types.ts";
 
 /** The bytes of a text. */

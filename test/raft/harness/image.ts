@@ -1,6 +1,14 @@
 import type { Persist } from "../../../src/raft/ready.ts";
-import type { Entry, HardState, Index, LogReader, SnapshotMark, Term } from "../../../src/raft/types.ts";
-import { type QuiesceMark, toIndex } from "../../../src/raft/types.ts";
+import {
+  type Entry,
+  type HardState,
+  type Index,
+  type LogReader,
+  type QuiesceMark,
+  type SnapshotMark,
+  type Term,
+  toIndex,
+} from "../../../src/raft/types.ts";
 
 /** All that a node stores, as immutable values, so that the written and the durable state can differ. */
 export interface Image {

@@ -1,16 +1,16 @@
-import { segmentChecksum } from "../../../src/raft/entry.ts";
 import { newestFormat } from "../../../src/raft/format.ts";
-import type {
-  AppendEntries,
-  AppendEntriesAccepted,
-  AppendEntriesRejected,
-  InstallSnapshot,
-  InstallSnapshotResponse,
-  Message,
-  PreVote,
-  PreVoteResponse,
-  RequestVote,
-  RequestVoteResponse,
+import {
+  type AppendEntries,
+  type AppendEntriesAccepted,
+  type AppendEntriesRejected,
+  type InstallSnapshot,
+  type InstallSnapshotResponse,
+  type Message,
+  type PreVote,
+  type PreVoteResponse,
+  type RequestVote,
+  type RequestVoteResponse,
+  segmentChecksum,
 } from "../../../src/raft/messages.ts";
 import { type Entry, type NodeId, type Term, toIndex } from "../../../src/raft/types.ts";
 

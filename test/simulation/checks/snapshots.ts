@@ -1,7 +1,6 @@
 import { batchOf } from "../../../src/log/batch-of.ts";
 import { decodeLogEntry, encodeLogEntry } from "../../../src/log/entry-codec.ts";
-import { createEntry } from "../../../src/raft/entry.ts";
-import type { InstallSnapshot } from "../../../src/raft/messages.ts";
+import { createEntry, type InstallSnapshot } from "../../../src/raft/messages.ts";
 import type { SnapshotWrite } from "../../../src/raft/ready.ts";
 import type { Entry, NodeId, Options } from "../../../src/raft/types.ts";
 import type { Image, Written } from "../world/disk.ts";

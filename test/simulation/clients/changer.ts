@@ -1,5 +1,9 @@
-import { type Configuration, isJoint } from "../../../src/raft/configuration.ts";
-import { bootstrapIdentity, type Identity } from "../../../src/raft/identity.ts";
+import {
+  bootstrapIdentity,
+  type Configuration,
+  type Identity,
+  isJoint,
+} from "../../../src/raft/configuration.ts";
 import type { MembersChange } from "../../../src/raft/membership.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Status } from "../../../src/transport/status.ts";

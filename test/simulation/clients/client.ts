@@ -1,5 +1,5 @@
 import type { Outcome, Refusal } from "../../../src/log/outcome.ts";
-import type { Identity } from "../../../src/raft/identity.ts";
+import type { Identity } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Clocks } from "../../../src/transport/clocks.ts";
 import type { Answer, CommandRequest, Failure, Request } from "../../../src/transport/protocol.ts";

@@ -10,7 +10,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "forget to persist the vote",
-    file: "src/raft/effects.ts",
+    file: "src/raft/boot.ts",
     original: "hardStateChanged ? { currentTerm, votedFor,",
     fault: "hardStateChanged ? { currentTerm, votedFor: null,",
   },
@@ -23,7 +23,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "skip the previous-entry check",
-    file: "src/raft/follower.ts",
+    file: "src/raft/receive.ts",
     original: "if (!isKnown && termAt(state, message.prevIndex) !== message.prevTerm) {",
     fault: "if (!isKnown && termAt(state, message.prevIndex) === null) {",
   },
@@ -45,7 +45,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "commit up to the last index, not the last new one",
-    file: "src/raft/follower.ts",
+    file: "src/raft/receive.ts",
     original: "Math.min(message.commitIndex, lastNewIndex)",
     fault: "Math.min(message.commitIndex, state.lastIndex)",
   },
@@ -70,7 +70,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a majority with an old life in it confirms a read",
     suits: (plan) => isLively(plan) && plan.nodes === 3 && plan.nemesis.splitLivesEveryMs > 0,
-    file: "src/raft/quorum.ts",
+    file: "src/raft/progress.ts",
     original: "half.length - majority(half) + 2",
     fault: "majority(half)",
   },
@@ -102,21 +102,21 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a joint configuration commits by the new majority alone",
     suits: ({ clients }) => clients.changers > 0,
-    file: "src/raft/quorum.ts",
+    file: "src/raft/progress.ts",
     original: "Math.min(byNew, reachedBy(outgoing, reached))",
     fault: "byNew",
   },
   {
     name: "a joint configuration elects by the new majority alone",
     suits: ({ clients }) => clients.changers > 0,
-    file: "src/raft/quorum.ts",
+    file: "src/raft/progress.ts",
     original: "outgoing.length === 0 ? byNew : resultAmong(outgoing, votes)",
     fault: "byNew",
   },
   {
     name: "a log that is cut keeps its configuration",
     suits: ({ clients }) => clients.changers > 0,
-    file: "src/raft/follower.ts",
+    file: "src/raft/receive.ts",
     original: "if (state.configurationIndex >= index) adoptConfiguration",
     fault: "if (state.configurationIndex > state.commitIndex + 1e9) adoptConfiguration",
   },
@@ -136,19 +136,19 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "an older snapshot rewinds",
-    file: "src/raft/install-snapshot.ts",
+    file: "src/raft/snapshot.ts",
     original: "if (prevIndex <= state.commitIndex && lastIndex > state.commitIndex) install",
     fault: "if (prevIndex <= state.commitIndex) install",
   },
   {
     name: "a segment past what is committed is taken",
-    file: "src/raft/install-snapshot.ts",
+    file: "src/raft/snapshot.ts",
     original: "if (prevIndex <= state.commitIndex && lastIndex > state.commitIndex) install",
     fault: "if (lastIndex > state.commitIndex) install",
   },
   {
     name: "a snapshot truncates a suffix that matches",
-    file: "src/raft/install-snapshot.ts",
+    file: "src/raft/snapshot.ts",
     original: "  if (isThere) return;\n",
     fault: "  if (isThere && state.lastIndex === index) return;\n",
   },
@@ -167,7 +167,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a damaged entry is taken",
-    file: "src/raft/sound.ts",
+    file: "src/raft/receive.ts",
     original: "isSound: damaged === 0 && inOrder",
     fault: "isSound: inOrder",
   },
@@ -185,7 +185,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a node that wakes leaves its mark on the disk",
-    file: "src/raft/quiesce.ts",
+    file: "src/raft/sleep.ts",
     original: "  state.quiesce = null;\n  state.effects.quiesceChanged = true;",
     fault: "  state.quiesce = null;",
   },
@@ -203,7 +203,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a leader sleeps before all have said that they do",
-    file: "src/raft/quiesce.ts",
+    file: "src/raft/sleep.ts",
     original: "every(({ quiescedRound }) => quiescedRound >= round)",
     fault: "every(({ quiescedRound }) => quiescedRound >= 0)",
   },
@@ -221,7 +221,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a cluster sleeps before all have the whole log",
-    file: "src/raft/quiesce.ts",
+    file: "src/raft/sleep.ts",
     original: '({ mode, matchIndex }) => mode === "replicate" && matchIndex === lastIndex,',
     fault: '({ mode }) => mode === "replicate" && leader.durableIndex === lastIndex,',
   },
@@ -233,13 +233,13 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a sleeping leader never probes an absent member",
-    file: "src/raft/due.ts",
+    file: "src/raft/raft.ts",
     original: 'if (role.name === "leader") probeAbsent(state, role, now);',
     fault: 'if (role.name === "leader") for (const peer of role.peers.values()) peer.sentAt = now;',
   },
   {
     name: "an absent member that answers stays absent",
-    file: "src/raft/quiesce.ts",
+    file: "src/raft/sleep.ts",
     original: "if (!progress.isAbsent) return;",
     fault: "if (now >= 0) return;",
   },
@@ -251,7 +251,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a silent member keeps the cluster awake",
-    file: "src/raft/quiesce.ts",
+    file: "src/raft/sleep.ts",
     original: "const absentAfterTimeouts = 5;",
     fault: "const absentAfterTimeouts = 1e9;",
   },
@@ -263,13 +263,13 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a late heartbeat puts a node to sleep that holds more",
-    file: "src/raft/follower.ts",
+    file: "src/raft/receive.ts",
     original: "if (message.quiesce && lastNewIndex === state.lastIndex) {",
     fault: "if (message.quiesce) {",
   },
   {
     name: "a member that has not heard of a change hears no new member",
-    file: "src/raft/heard.ts",
+    file: "src/raft/receive.ts",
     original: "return newer > 0 || (isLeaving && newer === 0);",
     fault: "return newer > 1e9;",
   },
@@ -281,13 +281,13 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a stranger is heard",
-    file: "src/raft/heard.ts",
+    file: "src/raft/receive.ts",
     original: "return newer > 0 || (isLeaving && newer === 0);",
     fault: "return newer !== 1e9;",
   },
   {
     name: "a stranger's answers are heard",
-    file: "src/raft/heard.ts",
+    file: "src/raft/receive.ts",
     original:
       'if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);',
     fault: 'if (!("configurationIndex" in message)) return true;',

@@ -1,7 +1,6 @@
 import type { LogId, StoredBatch } from "../../../src/log/types.ts";
 import type { Document, Life, LogView } from "../../../src/log/view.ts";
-import { decodeConfiguration } from "../../../src/raft/configuration.ts";
-import type { Identity } from "../../../src/raft/identity.ts";
+import { decodeConfiguration, type Identity } from "../../../src/raft/configuration.ts";
 import type { Persist } from "../../../src/raft/ready.ts";
 import type { PlacedConfiguration } from "../../../src/raft/state.ts";
 import {

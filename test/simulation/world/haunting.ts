@@ -1,5 +1,5 @@
 import type { Node } from "../../../src/node/node.ts";
-import { InvariantError } from "../../../src/raft/invariant.ts";
+import { InvariantError } from "../../../src/raft/types.ts";
 import type { Storage } from "../../../src/storage/contract.ts";
 import type { World } from "./world.ts";
 

@@ -2,7 +2,7 @@ import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
 import type { ObjectStore } from "../../../src/node/archive/object-store.ts";
 import type { Host } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
-import type { Identity } from "../../../src/raft/identity.ts";
+import type { Identity } from "../../../src/raft/configuration.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import { describeEvent, type RaftEvent, type RaftTrace } from "../../../src/raft/trace.ts";
 import type { NodeId } from "../../../src/raft/types.ts";

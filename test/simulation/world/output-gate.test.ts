@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createEntry } from "../../../src/raft/entry.ts";
-import { bootstrapIdentity } from "../../../src/raft/identity.ts";
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import { createEntry } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { Oracle } from "../checks/oracle.ts";
 import { Disk } from "./disk.ts";

@@ -1,10 +1,9 @@
 import { isJoint } from "./configuration.ts";
-import { invariant } from "./invariant.ts";
 import { quorumHeardAt, resumeLeader } from "./leader.ts";
 import type { Message } from "./messages.ts";
 import { type Progress, probeFrom } from "./progress.ts";
 import { type Leader, resetElectionDeadline, type State } from "./state.ts";
-import { type NodeId, type QuiesceMark, toIndex } from "./types.ts";
+import { invariant, type NodeId, type QuiesceMark, toIndex } from "./types.ts";
 
 /** A peer is absent after this many election timeouts without a message. A peer that is awake asks for votes every one or two. */
 const absentAfterTimeouts = 5;
