@@ -1,10 +1,9 @@
-import { appendCommand } from "../../src/log/commands.ts";
 import { decideAppend } from "../../src/log/decide-append.ts";
 import type { Decision } from "../../src/log/decision.ts";
 import { decodeLogEntry, encodeLogEntry } from "../../src/log/entry-codec.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import { decodeRecords, encodeRecords } from "../../src/log/records.ts";
-import { plainState } from "../../src/log/state.ts";
+import { appendCommand, plainState } from "../../src/log/state.ts";
 import { type AppendEntry, type ProducerTuple, toSeq } from "../../src/log/types.ts";
 import type { Life, LogView, ProducerBatch, Tail } from "../../src/log/view.ts";
 import type { Raft } from "../../src/raft/raft.ts";

@@ -1,7 +1,6 @@
-import { batchOf } from "../log/batch-of.ts";
-import { CONSUMER_PREFIX, decodeConsumer } from "../log/consumer.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/reserved.ts";
-import { decodeLimits, hasLimits, type Limits } from "../log/tenant-limits.ts";
+import { CONSUMER_PREFIX, decodeConsumer, decodeLimits, hasLimits, type Limits } from "../log/documents.ts";
+import { batchOf } from "../log/entry-codec.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import {
   type DocumentEntry,
   type LogEntry,

@@ -1,5 +1,5 @@
-import { CodecError } from "../log/codec-error.ts";
 import { decodeLogEntry } from "../log/entry-codec.ts";
+import { CodecError } from "../log/packed.ts";
 import type { LogEntry, LogId } from "../log/types.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import { BackupError } from "./backup-error.ts";

@@ -1,5 +1,4 @@
-import { CodecError } from "../log/codec-error.ts";
-import { pack, toList, toNatural, toText, unpack } from "../log/packed.ts";
+import { CodecError, pack, toList, toNatural, toText, unpack } from "../log/packed.ts";
 import { SLOTS } from "../log/slot.ts";
 import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";

@@ -1,4 +1,4 @@
-import { batchOf } from "../log/batch-of.ts";
+import { batchOf } from "../log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeRecords, encodeRecords } from "../log/records.ts";
 import { isIncomplete, isRule, plainSettings } from "../log/state.ts";

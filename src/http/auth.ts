@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { timingSafeEqual } from "hono/utils/buffer";
-import type { Limits } from "../log/tenant-limits.ts";
+import type { Limits } from "../log/documents.ts";
 import { asksForToken } from "./asks-for-token.ts";
 import { type Credential, credentialInHeader } from "./credential.ts";
 import { type AppEnv, type Env, isLocal, isOpen } from "./env.ts";

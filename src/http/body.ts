@@ -1,4 +1,4 @@
-import { concat } from "../log/concat.ts";
+import { concat } from "../log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../log/limits.ts";
 import { backslash, colon, comma, openArray, openObject, quote } from "./json-bytes.ts";
 import { noRoom, payers } from "./payer.ts";

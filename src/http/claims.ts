@@ -1,4 +1,4 @@
-import type { Limits } from "../log/tenant-limits.ts";
+import type { Limits } from "../log/documents.ts";
 import { MAIN } from "./scope.ts";
 import * as z from "./zod.ts";
 

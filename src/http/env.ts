@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import type { Limits } from "../log/tenant-limits.ts";
+import type { Limits } from "../log/documents.ts";
 import { type AdmittingVars, asksForToken } from "./asks-for-token.ts";
 import type { Mount } from "./mount.ts";
 

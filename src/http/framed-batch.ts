@@ -1,5 +1,5 @@
-import { BatchWriter } from "../log/batch-writer.ts";
 import { BATCH_RECORDS_MAX } from "../log/limits.ts";
+import { BatchWriter } from "../log/records.ts";
 import type { Batch } from "../log/types.ts";
 import { assertSizes, tooMany } from "./batch-limits.ts";
 import { isUtf8 } from "./body.ts";

@@ -1,6 +1,5 @@
-import { BatchWriter } from "../log/batch-writer.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../log/limits.ts";
-import type { RecordFormat, RecordHeaders } from "../log/record-format.ts";
+import { BatchWriter, type RecordFormat, type RecordHeaders } from "../log/records.ts";
 import type { AppendCommand } from "../log/types.ts";
 import {
   blanksEnd,

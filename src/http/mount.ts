@@ -1,4 +1,4 @@
-import type { Limits } from "../log/tenant-limits.ts";
+import type { Limits } from "../log/documents.ts";
 
 /** What a caller may do, as a site's own `authorize` says it. */
 export interface Permissions {

@@ -1,4 +1,4 @@
-import { ByteWriter } from "../log/byte-writer.ts";
+import { ByteWriter } from "../log/bytes.ts";
 import { comma } from "./json-bytes.ts";
 import type { PageFormat } from "./media-type.ts";
 import { eachRecord, type PageRecords } from "./page.ts";

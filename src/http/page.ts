@@ -1,5 +1,4 @@
-import { BatchReader } from "../log/batch-reader.ts";
-import type { LogRecord } from "../log/records.ts";
+import { BatchReader, type LogRecord } from "../log/records.ts";
 import type { Page } from "../transport/protocol.ts";
 
 /** A record at its place in its log. */

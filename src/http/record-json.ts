@@ -1,5 +1,5 @@
-import type { BatchReader } from "../log/batch-reader.ts";
-import type { ByteWriter } from "../log/byte-writer.ts";
+import type { ByteWriter } from "../log/bytes.ts";
+import type { BatchReader } from "../log/records.ts";
 import { closeObject, plainEnd, quote } from "./json-bytes.ts";
 
 const encoder = new TextEncoder();

@@ -1,11 +1,33 @@
 import type { Index, Term } from "../raft/types.ts";
-import { compareUtf8 } from "./compare-utf8.ts";
-import { answer, batchRefusal, type Decision, propose, refuse } from "./decision.ts";
-import type { Appended, Refusal } from "./outcome.ts";
-import { checkProducer } from "./producer.ts";
-import { alteration, entryBase, type Subject } from "./subject.ts";
-import type { AppendCommand, AppendEntry, LogState, Seq } from "./types.ts";
-import { toSeq } from "./types.ts";
+import { compareUtf8 } from "./bytes.ts";
+import {
+  alteration,
+  answer,
+  batchRefusal,
+  type Decision,
+  entryBase,
+  propose,
+  refuse,
+  type Subject,
+  trimmed,
+} from "./decision.ts";
+import { BATCH_RECORDS_MAX } from "./limits.ts";
+import type { Altered, Appended, Outcome, Refusal } from "./outcome.ts";
+import { joinBatches } from "./records.ts";
+import { isRenewalDue, plainAppend } from "./state.ts";
+import {
+  type AppendCommand,
+  type AppendEntry,
+  type CloseCommand,
+  type FenceCommand,
+  type LogState,
+  type ProducerTuple,
+  type RenewCommand,
+  type Seq,
+  type TrimCommand,
+  toSeq,
+} from "./types.ts";
+import type { Life, LogView, ProducerBatch } from "./view.ts";
 
 /** The media type of a log whose records are JSON values, not bytes or texts. */
 export const JSON_TYPE = "application/json";
@@ -90,4 +112,150 @@ function appended(
     producerSeq,
     closed,
   };
+}
+
+/** Whether a producer's batch is the next one, already in the log, or out of order. */
+export type ProducerVerdict =
+  | { readonly kind: "next" }
+  /** `lastSeq` is the producer's newest batch of this epoch. */
+  | { readonly kind: "duplicate"; readonly batch: ProducerBatch; readonly lastSeq: number }
+  | { readonly kind: "refused"; readonly refusal: Refusal };
+
+/**
+ * Within an epoch a producer's batches count from 0 without a gap. A new epoch ends all earlier ones. A gap in a closed
+ * log is refused as closed, because the missing batches can't come any more (Durable Streams §5.2.1).
+ */
+function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView): ProducerVerdict {
+  const last = view.lastBatch(id, tuple.id) ?? sealing(tuple, state);
+  if (last !== null && tuple.epoch < last.epoch)
+    return refused({ reason: "stale-producer-epoch", epoch: last.epoch });
+  const isNewEpoch = last !== null && tuple.epoch > last.epoch;
+  const expectedSeq = last !== null && tuple.epoch === last.epoch ? last.seq + 1 : 0;
+  if (tuple.seq === expectedSeq) return { kind: "next" };
+  if (tuple.seq > expectedSeq && state.closed)
+    return refused({ reason: "log-closed", tail: view.tail(id).seq });
+  if (tuple.seq > expectedSeq)
+    return refused({ reason: "producer-sequence-gap", expectedSeq, receivedSeq: tuple.seq, isNewEpoch });
+  const lastSeq = expectedSeq - 1;
+  const batch = view.batch(id, tuple.id, tuple.epoch, tuple.seq);
+  if (batch !== null) return { kind: "duplicate", batch, lastSeq };
+  // Batches of an epoch are dense, so this one was there, and was removed with trimmed or archived records.
+  const { earliest, closed } = state;
+  const tail = view.tail(id).seq;
+  return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
+}
+
+/** The batch that sealed the log is known even if its row is gone. */
+const sealing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple | null =>
+  closedBy?.id === id ? closedBy : null;
+
+const refused = (refusal: Refusal): ProducerVerdict => ({ kind: "refused", refusal });
+
+/** A reader gets whole batches, so a joint one stays small. Bytes. */
+const jointBytesMax = 65_536;
+
+/** The options that keep an append apart. A new option is one of them unless it is left out here. */
+const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
+  (key) => key !== "contentType",
+);
+
+/** Whether an append can share an entry with others: it has no producer and no condition but its media type. */
+export const canJoin = (command: AppendCommand): boolean =>
+  conditions.every((key) => command[key] === plainAppend[key]);
+
+/** Anything that carries an append command. */
+interface OfAppend {
+  readonly command: AppendCommand;
+}
+
+/** Appends that share an entry, in their order. */
+export type Joint<T extends OfAppend> = readonly [T, ...T[]];
+
+/** Divides appends that can join, so that each part fits into one entry. Within a log they keep their order. */
+export function jointsOf<T extends OfAppend>(appends: readonly T[]): readonly Joint<T>[] {
+  const joints: [T, ...T[]][] = [];
+  const newest = new Map<string, { readonly joint: T[]; count: number; bytes: number }>();
+  for (const append of appends) {
+    const { name, contentType, count, records } = append.command;
+    const open = newest.get(name);
+    const isOfType = open?.joint[0]?.command.contentType === contentType;
+    const [countSum, bytesSum] = [(open?.count ?? 0) + count, (open?.bytes ?? 0) + records.length];
+    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= jointBytesMax) {
+      open.joint.push(append);
+      open.count = countSum;
+      open.bytes = bytesSum;
+    } else {
+      const joint: [T] = [append];
+      joints.push(joint);
+      newest.set(name, { joint, count, bytes: records.length });
+    }
+  }
+  return joints;
+}
+
+/** One append with all of their records. */
+export function joined(joint: Joint<OfAppend>): AppendCommand {
+  const [{ command }] = joint;
+  if (joint.length === 1) return command;
+  return { ...command, ...joinBatches(joint.map((append) => append.command.records)) };
+}
+
+/** The outcome for the append whose `count` records begin at `offset` of the joint one. */
+export function partOf(outcome: Outcome, offset: number, count: number): Outcome {
+  if (outcome.kind !== "appended") return outcome;
+  const start = toSeq(outcome.start + offset);
+  const end = toSeq(start + count);
+  return { ...outcome, start, end, tail: end };
+}
+
+export function decideTrim({ before }: TrimCommand, subject: Subject): Decision {
+  const { seq: tail } = subject.tail;
+  if (before > tail) return refuse({ reason: "beyond-tail", tail });
+  if (before <= subject.life.state.earliest) return unchanged(subject);
+  return change(subject, trimmed(subject, before));
+}
+
+export function decideClose({ producer }: CloseCommand, subject: Subject): Decision {
+  const { life, view, tail } = subject;
+  const { closed, closedBy } = life.state;
+  if (producer === null) return closed ? unchanged(subject) : change(subject, { closed: true });
+  if (closed && closedBy !== null && isSame(producer, closedBy)) return retry(subject);
+  const verdict = checkProducer(producer, life, view);
+  const refusal = verdict.kind === "refused" ? verdict.refusal : null;
+  // A retry of a trimmed batch is a retry too, so the positions of its records do not matter here.
+  const isRetry = verdict.kind === "duplicate" || refusal?.reason === "batch-trimmed";
+  if (refusal !== null && !isRetry) return refuse(refusal);
+  if (closed) return refuse({ reason: "log-closed", tail: tail.seq });
+  // The tuple is that of an append, which did not seal the log.
+  if (isRetry) return retry(subject);
+  const state = { closed: true, closedBy: producer };
+  return propose({ ...alteration(subject, state), producer }, () => altered(subject, state));
+}
+
+const retry = (subject: Subject): Decision => answer({ ...altered(subject, {}), duplicate: true });
+
+function isSame(a: ProducerTuple, b: ProducerTuple): boolean {
+  return a.id === b.id && a.epoch === b.epoch && a.seq === b.seq;
+}
+
+export function decideFence({ token, expected }: FenceCommand, subject: Subject): Decision {
+  const { fencingToken } = subject.life.state;
+  if (expected !== undefined && expected !== fencingToken)
+    return refuse({ reason: "fenced", fencingToken, tail: subject.tail.seq });
+  return token === fencingToken ? unchanged(subject) : change(subject, { fencingToken: token });
+}
+
+export function decideRenew({ touch }: RenewCommand, subject: Subject): Decision {
+  const { life, tail, now } = subject;
+  return touch && isRenewalDue(life.state, tail, now) ? change(subject, {}) : unchanged(subject);
+}
+
+function change(subject: Subject, state: Partial<LogState>): Decision {
+  return propose(alteration(subject, state), () => altered(subject, state));
+}
+
+const unchanged = (subject: Subject): Decision => answer(altered(subject, {}));
+
+function altered({ life, tail }: Subject, change: Partial<LogState>): Altered {
+  return { kind: "altered", tail: tail.seq, state: { ...life.state, ...change }, duplicate: false };
 }

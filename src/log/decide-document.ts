@@ -1,7 +1,6 @@
-import { consumerIn, consumerKey, encodeConsumer, isInForce } from "./consumer.ts";
-import { answer, type Decision, propose, refuse, sizeRefusal } from "./decision.ts";
+import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
+import { consumerIn, consumerKey, encodeConsumer, isInForce } from "./documents.ts";
 import type { Consumer, Lease, Refusal } from "./outcome.ts";
-import { entryBase, type Subject } from "./subject.ts";
 import type { ConsumerCommand, DocumentCommand, DocumentEntry } from "./types.ts";
 import { toSeq } from "./types.ts";
 import type { Life, LogView } from "./view.ts";

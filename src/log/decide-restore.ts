@@ -1,11 +1,20 @@
-import { consumerKey, encodeConsumer } from "./consumer.ts";
 import { documentEntry } from "./decide-document.ts";
-import { answer, batchRefusal, type Decision, propose, refuse } from "./decision.ts";
-import { isHeld, lineageOf } from "./forks.ts";
+import {
+  alteration,
+  answer,
+  batchRefusal,
+  type Decision,
+  deletion,
+  entryBase,
+  propose,
+  refuse,
+  type Subject,
+  trimmed,
+} from "./decision.ts";
+import { consumerKey, encodeConsumer } from "./documents.ts";
 import type { Refusal } from "./outcome.ts";
 import { slotOfLife } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
-import { alteration, deletion, entryBase, type Subject, trimmed } from "./subject.ts";
 import {
   type BatchStep,
   type BeginStep,
@@ -19,7 +28,7 @@ import {
   type SkipStep,
   toSeq,
 } from "./types.ts";
-import type { Life, LogView } from "./view.ts";
+import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
 
 /** Decides a step of a log that comes from a file. No other log of its name is touched. */
 export function decideRestore({ name, from, step }: RestoreCommand, view: LogView, now: number): Decision {

@@ -1,16 +1,35 @@
-import { decideAppend } from "./decide-append.ts";
-import { decideClose, decideFence, decideRenew, decideTrim } from "./decide-change.ts";
-import { decideCreate } from "./decide-create.ts";
+import { decideAppend, decideClose, decideFence, decideRenew, decideTrim } from "./decide-append.ts";
 import { consumerChangedAt, decideConsumer, decideDocument } from "./decide-document.ts";
 import { decideRestore } from "./decide-restore.ts";
-import { type Decision, propose, refuse } from "./decision.ts";
-import { isHeld } from "./forks.ts";
+import {
+  alteration,
+  answer,
+  batchRefusal,
+  type Decision,
+  deletion,
+  notBefore,
+  propose,
+  refuse,
+  type Subject,
+} from "./decision.ts";
+import { FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
-import { TENANTS_LOG } from "./reserved.ts";
-import { isExpired, isIncomplete } from "./state.ts";
-import { deletion, type Subject } from "./subject.ts";
-import type { Command, CreateCommand, RestoreCommand } from "./types.ts";
-import type { LogView } from "./view.ts";
+import { slotOfLife } from "./slot.ts";
+import { isExpired, isIncomplete, isOver, plainState } from "./state.ts";
+import {
+  type ArchiveRule,
+  type Command,
+  type CreateCommand,
+  type CreateEntry,
+  type ForkRequest,
+  type LogState,
+  type RestoreCommand,
+  type Retention,
+  type Seq,
+  type Settings,
+  toSeq,
+} from "./types.ts";
+import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
 
 /**
  * Decides `command` by the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since
@@ -88,4 +107,104 @@ function absence({ life, view }: Subject): Refusal {
 function expire(subject: Subject): Decision {
   const refusal = absence(subject);
   return propose(deletion(subject), () => ({ kind: "refused", refusal }));
+}
+
+function decideCreate(command: CreateCommand, view: LogView, now: number): Decision {
+  const newest = view.life(command.name);
+  if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, now);
+  if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
+  const tooLarge = batchRefusal(command.batch);
+  if (tooLarge !== null) return refuse(tooLarge);
+  const before = newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond);
+  const beyond = toSeq(before);
+  if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond });
+  // A new life continues where the old ones ended, so that an old position never means a new record. Its time is its own: the clock of
+  // an old one may have been wrong.
+  return begin(command, { ...plainState(beyond, now), ...command.settings });
+}
+
+function decideExisting(command: CreateCommand, life: Life, view: LogView, now: number): Decision {
+  if (isIncomplete(life)) return refuse({ reason: "log-incomplete" });
+  const { state } = life;
+  const tail = view.tail(life.id);
+  const there = { kind: "created", fresh: false, tail: tail.seq, state } as const;
+  if (command.existing === "keep") return answer(there);
+  if (command.existing === "match")
+    return isAsAsked(command, state) ? answer(there) : refuse({ reason: "log-exists" });
+  const change = Object.fromEntries(command.sets.map((name) => [name, command.settings[name]]));
+  if (command.sets.every((name) => isSame(command.settings[name], state[name]))) return answer(there);
+  const entry = alteration({ life, tail, view, now }, change);
+  return propose(entry, () => ({ ...there, state: entry.state }));
+}
+
+/** Whether two bounds of the same kind are the same. */
+function isSame(a: Retention | ArchiveRule, b: Retention | ArchiveRule): boolean {
+  const others = new Map<string, number | null>(Object.entries(b));
+  return Object.entries(a).every(([name, bound]) => bound === others.get(name));
+}
+
+function isAsAsked({ settings, closed, fork }: CreateCommand, state: LogState): boolean {
+  const wanted = fork === null ? settings : inheriting(settings, state);
+  const isAlike =
+    wanted.contentType === state.contentType &&
+    wanted.ttlSeconds === state.ttlSeconds &&
+    wanted.expiresAt === state.expiresAt &&
+    closed === state.closed;
+  return isAlike && isSameFork(fork, state);
+}
+
+function isSameFork(asked: ForkRequest | null, { fork }: LogState): boolean {
+  if (asked === null || fork === null) return asked === null && fork === null;
+  const isSameAnchor = asked.anchor === null || asked.anchor === fork.anchor;
+  return isSameAnchor && asked.sourceName === fork.sourceName && asked.subOffset === fork.subOffset;
+}
+
+/** Settings that a fork does not name come from its source. */
+function inheriting(settings: Settings, source: Settings): Settings {
+  const isTimed = settings.ttlSeconds !== null || settings.expiresAt !== null;
+  const { ttlSeconds, expiresAt } = isTimed ? settings : source;
+  return { ...settings, contentType: settings.contentType ?? source.contentType, ttlSeconds, expiresAt };
+}
+
+function decideFork(
+  command: CreateCommand,
+  asked: ForkRequest,
+  view: LogView,
+  { now, beyond }: { readonly now: number; readonly beyond: Seq },
+): Decision {
+  const source = view.life(asked.sourceName);
+  if (source === null) return refuse({ reason: "source-not-found" });
+  if (isOver(source, view, now))
+    return refuse({ reason: isHeld(source.id, view) ? "source-gone" : "source-not-found" });
+  if (isIncomplete(source)) return refuse({ reason: "log-incomplete" });
+  const tail = view.tail(source.id);
+  const anchor = toSeq(asked.anchor ?? tail.seq);
+  const at = toSeq(asked.at ?? anchor);
+  const lineage = lineageOf(source, at);
+  const settings = inheriting(command.settings, source.state);
+  const refusal = forkRefusal(source, tail.seq, Math.min(anchor, at), Math.max(anchor, at));
+  if (refusal !== null) return refuse(refusal);
+  // Records from before the source's own had no media type.
+  const { contentType } = command.batch === null ? settings : command.settings;
+  if (contentType !== source.state.contentType)
+    return refuse({ reason: "content-type-mismatch", contentType: source.state.contentType });
+  if (lineage.length > FORK_DEPTH_MAX) return refuse({ reason: "fork-too-deep", depthMax: FORK_DEPTH_MAX });
+  const { sourceName, subOffset } = asked;
+  const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLife(source) };
+  // The time of the source may lie in the future. Late commands are judged by this leader's clock.
+  const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
+  return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });
+}
+
+function forkRefusal({ state: { earliest } }: Life, tail: Seq, first: number, last: number): Refusal | null {
+  if (last > tail) return { reason: "beyond-tail", tail };
+  return first < earliest ? { reason: "trimmed", earliest, tail } : null;
+}
+
+function begin({ name, batch, closed }: CreateCommand, fresh: LogState): Decision {
+  const { start, createdAt: timestamp } = fresh;
+  const state = { ...fresh, closed };
+  const entry: CreateEntry = { kind: "create", name, start, bytes: 0, timestamp, state, batch };
+  const tail = toSeq(start + (batch?.count ?? 0));
+  return propose(entry, () => ({ kind: "created", fresh: true, tail, state }));
 }

@@ -1,8 +1,17 @@
 import type { Index, Term } from "../raft/types.ts";
+import { softInvariant } from "../soft-invariant.ts";
 import { ENTRY_BYTES_MAX } from "./limits.ts";
 import type { Outcome, Refusal } from "./outcome.ts";
-import type { Batch, LogEntry } from "./types.ts";
-import type { Tail } from "./view.ts";
+import {
+  type AlterEntry,
+  type Batch,
+  type ChangeTimes,
+  type DeleteEntry,
+  type LogEntry,
+  type LogState,
+  toSeq,
+} from "./types.ts";
+import type { Life, LogView, Tail } from "./view.ts";
 
 /**
  * The leader's decision on a command. The caller learns of it only once all entries that it was based on are committed
@@ -47,3 +56,49 @@ export function sizeRefusal(bytes: number): Refusal | null {
 
 /** As `sizeRefusal`, for a batch if there is one. */
 export const batchRefusal = (batch: Batch | null): Refusal | null => sizeRefusal(batch?.records.length ?? 0);
+
+/** A log that exists, its tail, and the leader's clock, ms since the epoch. */
+export interface Subject {
+  readonly life: Life;
+  readonly tail: Tail;
+  readonly view: LogView;
+  readonly now: number;
+}
+
+/** The members that all entries of a log have. */
+export function entryBase({ life, tail, now }: Subject) {
+  return { log: life.id, start: tail.seq, bytes: tail.bytes, timestamp: notBefore(tail, now) };
+}
+
+export function alteration(subject: Subject, change: Partial<LogState>): AlterEntry {
+  const { name, state } = subject.life;
+  const trims = change.earliest !== undefined;
+  const none = { batch: null, producer: null };
+  const changed = { ...state, changedAt: timesAfter(change, subject), ...change };
+  softInvariant(changed.earliest >= state.earliest, "a change brings trimmed records back");
+  softInvariant(changed.earliest <= subject.tail.seq, "a change trims beyond the tail");
+  softInvariant(changed.closed || !state.closed, "a change opens a closed log");
+  return { kind: "alter", name, trims, state: changed, ...none, ...entryBase(subject) };
+}
+
+function timesAfter(change: Partial<LogState>, { life, now }: Subject): ChangeTimes {
+  return {
+    ...life.state.changedAt,
+    ...(change.fencingToken !== undefined && { fencingToken: now }),
+    ...((change.retention ?? change.archive) !== undefined && { settings: now }),
+  };
+}
+
+/** The change of the state if the records before `before` are trimmed. */
+export function trimmed({ life: { id, state }, view }: Subject, before: number): Partial<LogState> {
+  const last = view.batchAt(id, before - 1);
+  const isWhole = last !== null && last.start + last.count === before;
+  const whole = last === null || isWhole ? last : view.batchAt(id, last.start - 1);
+  return { earliest: toSeq(before), trimmedBytes: Math.max(state.trimmedBytes, whole?.bytes ?? 0) };
+}
+
+export function deletion(subject: Subject): DeleteEntry {
+  const { name, state } = subject.life;
+  const changedAt = { ...state.changedAt, life: subject.now };
+  return { kind: "delete", name, state: { ...state, changedAt }, ...entryBase(subject) };
+}

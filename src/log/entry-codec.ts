@@ -1,7 +1,8 @@
-import { toIndex } from "../raft/types.ts";
-import { CodecError } from "./codec-error.ts";
+import crc32c from "crc-32/crc32c.js";
+import { type Entry, toIndex } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
 import {
+  CodecError,
   pack,
   toBoolean,
   toBytes,
@@ -12,21 +13,22 @@ import {
   toText,
   unpack,
 } from "./packed.ts";
-import { fromProducer, toProducer } from "./producer-codec.ts";
-import { decodeLogState, encodeLogState } from "./state-codec.ts";
-import type {
-  AlterEntry,
-  AppendEntry,
-  ArchiveEntry,
-  Batch,
-  CreateEntry,
-  DeleteEntry,
-  DocumentEntry,
-  LogEntry,
-  LogState,
-  ProducerTuple,
+import { decodeLogState, encodeLogState, fromProducer, toProducer } from "./state-codec.ts";
+import {
+  type AlterEntry,
+  type AppendEntry,
+  type ArchiveEntry,
+  type Batch,
+  type CreateEntry,
+  type DeleteEntry,
+  type DocumentEntry,
+  type LogEntry,
+  type LogState,
+  type ProducerTuple,
+  toSeq,
+  type Volume,
+  type VolumePart,
 } from "./types.ts";
-import { fromVolume, toVolume } from "./volume-codec.ts";
 
 /** The kind, in the first field of a packed entry. Stored, so a number is never reused for another kind. */
 const tags = {
@@ -187,4 +189,76 @@ const toState = (value: unknown): LogState => decodeLogState(toBytes(value));
 function toBatch(fields: readonly unknown[]): Batch | null {
   const [count, records] = toList(fields);
   return count === undefined ? null : { count: toNatural(count), records: toBytes(records) };
+}
+
+/** The records that an entry appends; null if it appends none. */
+export function batchOf(entry: LogEntry): Batch | null {
+  switch (entry.kind) {
+    case "append":
+      return entry;
+    case "create":
+    case "alter":
+      return entry.batch;
+    case "delete":
+    case "document":
+    case "archive":
+      return null;
+  }
+}
+
+/** The fields of a volume. */
+function fromVolume({ term, from, until, bytes, timestamp, parts, slot }: Volume): readonly unknown[] {
+  return [term, from, until, bytes, timestamp, parts.map(fromPart), slot];
+}
+
+const fromPart = ({ until, timestamp, length, checksum }: VolumePart): readonly unknown[] => [
+  until,
+  timestamp,
+  length,
+  checksum,
+];
+
+/** Decodes what `fromVolume` gave. Throws `CodecError`. */
+function toVolume(value: unknown): Volume {
+  const [term, from, until, bytes, timestamp, parts, slot] = toList(value);
+  return {
+    term: toNatural(term),
+    from: toPosition(from),
+    until: toPosition(until),
+    bytes: toNatural(bytes),
+    timestamp: toNatural(timestamp),
+    parts: toList(parts).map(toPart),
+    slot: toNatural(slot),
+  };
+}
+
+function toPart(value: unknown): VolumePart {
+  const [until, timestamp, length, checksum] = toList(value).map(toNatural);
+  if (until === undefined || timestamp === undefined || length === undefined || checksum === undefined)
+    throw new CodecError("a part of a volume is incomplete");
+  return { until: toSeq(until), timestamp, length, checksum };
+}
+
+/** Entries with batches, as they are in a part of a volume. */
+export function encodePart(entries: readonly Entry[]): Uint8Array {
+  return pack(entries.map(({ index, term, checksum, data }) => [index, term, checksum, data]));
+}
+
+/** The entries of a part that is intact. Their data are views on `bytes`. Throws `CodecError`. */
+export const decodePart = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(toEntry);
+
+/** Whether these are the bytes that a volume's entry names. */
+export function isIntactPart(bytes: Uint8Array, { length, checksum }: VolumePart): boolean {
+  return bytes.length === length && checksumOf(bytes) === checksum;
+}
+
+/** CRC-32C of a part of a volume. */
+export const checksumOf = (bytes: Uint8Array): number => crc32c.buf(bytes) >>> 0;
+
+function toEntry(value: unknown): Entry {
+  const [index, term, checksum, data] = toList(value);
+  return {
+    ...{ index: toIndex(toNatural(index)), term: toNatural(term), kind: "command" },
+    ...{ checksum: toNatural(checksum), data: toBytes(data) },
+  };
 }

@@ -1,6 +1,5 @@
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { firstFormat, newestFormat } from "../raft/format.ts";
-import { CodecError } from "./codec-error.ts";
 import { type Seq, toSeq } from "./types.ts";
 
 const encoder = new Encoder();
@@ -69,4 +68,12 @@ export function toBoolean(field: unknown): boolean {
 /** Null if there is no such field, for example at the end of a shorter list; else the result of `convert`. */
 export function toNullable<T>(field: unknown, convert: (field: unknown) => T): T | null {
   return field === null || field === undefined ? null : convert(field);
+}
+
+/** Bytes that no encoder of this version wrote: damaged, or of a newer version. */
+export class CodecError extends Error {
+  constructor(message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = "CodecError";
+  }
 }

@@ -1,6 +1,6 @@
-import { BatchReader } from "./batch-reader.ts";
-import { BatchWriter } from "./batch-writer.ts";
-import type { RecordFormat, RecordHeaders } from "./record-format.ts";
+import { firstFormat, newestFormat } from "../raft/format.ts";
+import { ByteWriter } from "./bytes.ts";
+import { CodecError, packText } from "./packed.ts";
 import type { Batch } from "./types.ts";
 
 export interface LogRecord {
@@ -45,4 +45,205 @@ export function joinBatches(batches: readonly Uint8Array[]): Batch {
 /** The size that `RECORD_BYTES_MAX` bounds: the value, and the names and values of headers in UTF-8. */
 export function recordBytes({ headers, value }: LogRecord): number {
   return headers.flat().reduce((sum, text) => sum + utf8.encode(text).length, value.length);
+}
+
+/** The form in which a record was sent, and in which it is returned. */
+export type RecordFormat = "text" | "json" | "binary";
+
+/** Positions in this list are stored: add only at the end. */
+const recordFormats: readonly RecordFormat[] = ["text", "json", "binary"];
+
+/** Texts by name, each name once. */
+export type RecordHeaders = readonly (readonly [name: string, value: string])[];
+
+/** Room for what comes before the first record: an array with a length of four bytes, and the version. */
+const headBytes = 6;
+
+/** What a record without headers needs beside its value, bytes, at most. */
+const framingBytes = 7;
+
+/**
+ * Writes a batch as it is replicated and stored: byte for byte what `pack` gives for `[format, value, name, value, …]` of
+ * each record, in a fraction of the time.
+ */
+export class BatchWriter {
+  readonly #out: ByteWriter;
+  #count = 0;
+
+  /** `count` and `bytes`: about how many records there will be, and how long their values are together. */
+  constructor(count: number, bytes: number) {
+    this.#out = new ByteWriter(headBytes + count * framingBytes + bytes);
+    this.#out.skip(headBytes);
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Adds a record. Its value is `source` from `start` to `end`. */
+  add(
+    format: RecordFormat,
+    headers: RecordHeaders,
+    source: Uint8Array,
+    start = 0,
+    end = source.length,
+  ): void {
+    this.#count += 1;
+    writeArray(this.#out, 2 + 2 * headers.length);
+    this.#out.number(recordFormats.indexOf(format), 1);
+    writeBinary(this.#out, end - start);
+    this.#out.bytes(source, start, end);
+    for (const pair of headers) for (const text of pair) this.#out.bytes(packText(text));
+  }
+
+  /** Adds all records of another batch, without looking at them. */
+  addBatch(records: Uint8Array): void {
+    const batch = new BatchReader(records);
+    this.#count += batch.left;
+    this.#out.bytes(batch.rest());
+  }
+
+  /** The number of records comes first, and is known last: it ends where the records begin. */
+  finish(): Batch {
+    const head = headOf(this.#count);
+    const start = headBytes - head.length;
+    const bytes = this.#out.finish();
+    bytes.set(head, start);
+    return { count: this.#count, records: bytes.subarray(start) };
+  }
+}
+
+function headOf(count: number): Uint8Array {
+  const out = new ByteWriter(headBytes);
+  writeArray(out, 1 + count);
+  out.number(firstFormat, 1);
+  return out.finish();
+}
+
+function writeArray(out: ByteWriter, length: number): void {
+  if (length < 16) out.number(0x90 + length, 1);
+  else if (length < 65_536) writeSized(out, 0xdc, length, 2);
+  else writeSized(out, 0xdd, length, 4);
+}
+
+function writeBinary(out: ByteWriter, length: number): void {
+  if (length < 256) writeSized(out, 0xc4, length, 1);
+  else if (length < 65_536) writeSized(out, 0xc5, length, 2);
+  else writeSized(out, 0xc6, length, 4);
+}
+
+function writeSized(out: ByteWriter, tag: number, length: number, size: 1 | 2 | 4): void {
+  out.number(tag, 1);
+  out.number(length, size);
+}
+
+const textDecoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+const none: RecordHeaders = [];
+
+/**
+ * Goes from record to record of a batch that `BatchWriter` wrote, without an object for each. All but `bytes` belongs to the
+ * present record. Throws `CodecError`.
+ */
+export class BatchReader {
+  readonly bytes: Uint8Array;
+  format: RecordFormat = "text";
+  /** Its value is `bytes` from `start` to `end`. */
+  start = 0;
+  end = 0;
+  readonly #view: DataView;
+  #at = 0;
+  #left: number;
+  /** How many names and values of headers follow the value. */
+  #texts = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#left = this.#array() - 1;
+    const version = this.#byte();
+    if (version > newestFormat) throw new CodecError(`format ${version} is not known`);
+  }
+
+  /** How many records are to come. */
+  get left(): number {
+    return this.#left;
+  }
+
+  /** The bytes of the records to come. */
+  rest(): Uint8Array {
+    return this.bytes.subarray(this.#at);
+  }
+
+  /** Goes to the next record. False: there is none. */
+  next(): boolean {
+    if (this.#left <= 0) {
+      if (this.#at < this.bytes.length) throw new CodecError("there is something after the last record");
+      return false;
+    }
+    this.#left -= 1;
+    const fields = this.#array();
+    const format = recordFormats[this.#byte()];
+    if (format === undefined) throw new CodecError("a record's format is not known");
+    this.format = format;
+    const length = this.#sized(this.#byte(), 0xc4);
+    this.start = this.#skip(length);
+    this.end = this.#at;
+    this.#texts = fields - 2;
+    if (this.#texts % 2 !== 0) throw new CodecError("half a header is missing");
+    for (let text = 0; text < this.#texts; text += 1) this.#skipText();
+    return true;
+  }
+
+  /** The headers are decoded on each call, and only then: a reader may skip most records of a batch. */
+  headers(): RecordHeaders {
+    if (this.#texts === 0) return none;
+    this.#at = this.end;
+    const text = (): string => textDecoder.decode(this.bytes.subarray(this.#skipText(), this.#at));
+    return Array.from({ length: this.#texts / 2 }, () => [text(), text()] as const);
+  }
+
+  /** The value of the present record, a view on `bytes`. */
+  value(): Uint8Array {
+    return this.bytes.subarray(this.start, this.end);
+  }
+
+  /** Returns where the text begins. */
+  #skipText(): number {
+    const tag = this.#byte();
+    return this.#skip((tag & 0xe0) === 0xa0 ? tag & 0x1f : this.#sized(tag, 0xd9));
+  }
+
+  #array(): number {
+    const tag = this.#byte();
+    if ((tag & 0xf0) === 0x90) return tag & 0x0f;
+    if (tag === 0xdc) return this.#view.getUint16(this.#skip(2));
+    if (tag === 0xdd) return this.#view.getUint32(this.#skip(4));
+    throw new CodecError("an array is missing");
+  }
+
+  /** The length after a tag: `first` stands before a length of one byte, and the next tags before two and four. */
+  #sized(tag: number, first: number): number {
+    switch (tag - first) {
+      case 0:
+        return this.#byte();
+      case 1:
+        return this.#view.getUint16(this.#skip(2));
+      case 2:
+        return this.#view.getUint32(this.#skip(4));
+      default:
+        throw new CodecError("a value of a record is missing");
+    }
+  }
+
+  #byte(): number {
+    return this.#view.getUint8(this.#skip(1));
+  }
+
+  /** The place of the next `length` bytes. */
+  #skip(length: number): number {
+    const start = this.#at;
+    this.#at += length;
+    if (this.#at > this.bytes.length) throw new CodecError("a batch was cut off");
+    return start;
+  }
 }

@@ -1,8 +1,25 @@
 import { toIndex } from "../raft/types.ts";
-import { CodecError } from "./codec-error.ts";
-import { pack, toBoolean, toList, toNatural, toNullable, toPosition, toText, unpack } from "./packed.ts";
-import { fromProducer, toProducer } from "./producer-codec.ts";
-import type { Ancestor, ArchiveRule, ChangeTimes, Fork, LogState, Restored, Retention } from "./types.ts";
+import {
+  CodecError,
+  pack,
+  toBoolean,
+  toList,
+  toNatural,
+  toNullable,
+  toPosition,
+  toText,
+  unpack,
+} from "./packed.ts";
+import type {
+  Ancestor,
+  ArchiveRule,
+  ChangeTimes,
+  Fork,
+  LogState,
+  ProducerTuple,
+  Restored,
+  Retention,
+} from "./types.ts";
 
 /** A log's state, as stored in its rows. */
 export function encodeLogState(state: LogState): Uint8Array {
@@ -108,4 +125,15 @@ function toRestored(value: unknown): Restored {
 function toAncestor(value: unknown): Ancestor {
   const [log, until] = toList(value);
   return { log: toIndex(toNatural(log)), until: toPosition(until) };
+}
+
+/** The fields of a producer's tuple. */
+export function fromProducer({ id, epoch, seq }: ProducerTuple): readonly unknown[] {
+  return [id, epoch, seq];
+}
+
+/** Decodes what `fromProducer` gave. Throws `CodecError`. */
+export function toProducer(value: unknown): ProducerTuple {
+  const [id, epoch, seq] = toList(value);
+  return { id: toText(id), epoch: toNatural(epoch), seq: toNatural(seq) };
 }

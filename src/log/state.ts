@@ -1,4 +1,13 @@
-import type { ArchiveRule, LogState, Retention, Seq, Settings } from "./types.ts";
+import type {
+  AppendCommand,
+  ArchiveRule,
+  Batch,
+  CreateCommand,
+  LogState,
+  Retention,
+  Seq,
+  Settings,
+} from "./types.ts";
 import type { Life, LogView, Tail } from "./view.ts";
 
 export const keepAll: Retention = { ageMs: null, bytes: null, records: null };
@@ -63,4 +72,39 @@ export function isOver(life: Life, view: LogView, now: number): boolean {
 /** Whether records of a life are still being brought back from a file. */
 export function isIncomplete({ state: { restored } }: Pick<Life, "state">): boolean {
   return restored !== null && restored.denseFrom !== null;
+}
+
+type CreateParts = Partial<Omit<CreateCommand, "kind" | "name">>;
+type AppendParts = Partial<Omit<AppendCommand, "kind" | "name" | keyof Batch>>;
+
+/** Creates a log unless it exists, with defaults for all that `parts` leaves out. */
+export function createCommand(name: string, parts: CreateParts = {}): CreateCommand {
+  const nothing = {
+    settings: plainSettings,
+    closed: false,
+    batch: null,
+    fork: null,
+    existing: "keep",
+    sets: ["retention"],
+  } as const;
+  return { kind: "create", name, ...nothing, ...parts };
+}
+
+/** The options of an append that asks for nothing but to store its records. */
+export const plainAppend: Required<AppendParts> = {
+  expectedSeq: null,
+  producer: null,
+  fencingToken: null,
+  contentType: null,
+  writerSeq: null,
+  closes: false,
+};
+
+/** Appends a batch, under the conditions in `parts` only. */
+export function appendCommand(
+  name: string,
+  { count, records }: Batch,
+  parts: AppendParts = {},
+): AppendCommand {
+  return { kind: "append", name, count, records, ...plainAppend, ...parts };
 }

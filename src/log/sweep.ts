@@ -1,8 +1,7 @@
-import { seek } from "./seek.ts";
+import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
 import { isExpired } from "./state.ts";
-import { alteration, deletion, type Subject, trimmed } from "./subject.ts";
-import { type LogEntry, type Seq, toSeq } from "./types.ts";
-import type { BatchMark } from "./view.ts";
+import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
+import type { BatchMark, LogView } from "./view.ts";
 
 /** The entry that ends a log whose time is over, or trims its oldest records; null: nothing to do. */
 export function sweep(subject: Subject): LogEntry | null {
@@ -34,4 +33,31 @@ function firstNot({ life, tail, view }: Subject, isBefore: (batch: BatchMark) =>
   if (oldest !== null && !isBefore(oldest)) return earliest;
   const first = seek({ log: life.id, from, until: tail.seq }, view, isBefore);
   return first > from ? first : earliest;
+}
+
+/** Records of one life, `until` exclusive. */
+export interface Span {
+  readonly log: LogId;
+  readonly from: number;
+  readonly until: number;
+}
+
+/**
+ * The first record of the span whose batch is not `isBefore`, or the span's end. If `isBefore` is false for a batch, it
+ * must be false for all later ones. A binary search: it looks at as many batches as the span's length has bits.
+ */
+export function seek(
+  { log, from, until }: Span,
+  view: LogView,
+  isBefore: (batch: BatchMark) => boolean,
+): Seq {
+  let low = from;
+  let high = until;
+  // All batches before `low` are `isBefore`. The batch at `high` is not.
+  while (low < high) {
+    const batch = view.batchAt(log, low + Math.floor((high - low) / 2));
+    if (batch !== null && isBefore(batch)) low = batch.start + batch.count;
+    else high = Math.max(low, batch?.start ?? low);
+  }
+  return toSeq(Math.min(low, until));
 }

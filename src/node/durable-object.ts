@@ -1,5 +1,5 @@
 import { DurableObject } from "cloudflare:workers";
-import { CodecError } from "../log/codec-error.ts";
+import { CodecError } from "../log/packed.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import { softInvariants } from "../soft-invariant.ts";

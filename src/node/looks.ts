@@ -1,5 +1,4 @@
-import { presentLife } from "../log/forks.ts";
-import type { Life } from "../log/view.ts";
+import { type Life, presentLife } from "../log/view.ts";
 import type { Index } from "../raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 

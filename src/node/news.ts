@@ -1,4 +1,4 @@
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../log/reserved.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../log/limits.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Index } from "../raft/types.ts";
 import type { Host } from "./host.ts";

@@ -1,4 +1,4 @@
-import type { Usage } from "../log/tenant-limits.ts";
+import type { Usage } from "../log/documents.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 
 /** The usage of a prefix, as far as it is counted. */

@@ -1,9 +1,8 @@
+import { storedQuotas } from "../log/documents.ts";
 import { decodeLogEntry } from "../log/entry-codec.ts";
-import { firstNeeded, isHeld } from "../log/forks.ts";
 import { isIncomplete } from "../log/state.ts";
-import { storedQuotas } from "../log/tenant-limits.ts";
 import { toSeq } from "../log/types.ts";
-import type { Life, LogView } from "../log/view.ts";
+import { firstNeeded, isHeld, type Life, type LogView } from "../log/view.ts";
 import { type Index, toIndex } from "../raft/types.ts";
 import type { DocumentRange, LogHead, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";

@@ -1,9 +1,8 @@
-import { batchOf } from "../log/batch-of.ts";
-import { firstNeeded } from "../log/forks.ts";
-import { systemLogs, TENANTS_LOG } from "../log/reserved.ts";
-import { ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../log/tenant-limits.ts";
+import { ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../log/documents.ts";
+import { batchOf } from "../log/entry-codec.ts";
+import { systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import { type Command, type LogEntry, type LogId, toSeq } from "../log/types.ts";
-import type { LogView } from "../log/view.ts";
+import { firstNeeded, type LogView } from "../log/view.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Index, Term } from "../raft/types.ts";
 import type { LogHead, Storage } from "../storage/contract.ts";

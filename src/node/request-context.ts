@@ -1,4 +1,4 @@
-import type { Quota } from "../log/tenant-limits.ts";
+import type { Quota } from "../log/documents.ts";
 import type { AppendCommand } from "../log/types.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Asker } from "../raft/state.ts";

@@ -1,5 +1,5 @@
-import { batchOf } from "../log/batch-of.ts";
-import { CATALOGUE, TENANTS_LOG } from "../log/reserved.ts";
+import { batchOf } from "../log/entry-codec.ts";
+import { CATALOGUE, TENANTS_LOG } from "../log/limits.ts";
 import type { LogEntry } from "../log/types.ts";
 import type { LogView } from "../log/view.ts";
 import type { Raft } from "../raft/raft.ts";

@@ -1,12 +1,11 @@
-import { batchOf } from "../log/batch-of.ts";
 import { decide, isOvertaken } from "../log/decide.ts";
+import { canJoin, joined, jointsOf, partOf } from "../log/decide-append.ts";
 import type { Proposal } from "../log/decision.ts";
-import { encodeLogEntry } from "../log/entry-codec.ts";
+import type { Quota } from "../log/documents.ts";
+import { batchOf, encodeLogEntry } from "../log/entry-codec.ts";
 import { formatOf } from "../log/format-of.ts";
-import { canJoin, joined, jointsOf, partOf } from "../log/joint-append.ts";
+import { SUBSCRIPTION_PREFIX } from "../log/limits.ts";
 import { isRefused, type Outcome } from "../log/outcome.ts";
-import { SUBSCRIPTION_PREFIX } from "../log/reserved.ts";
-import type { Quota } from "../log/tenant-limits.ts";
 import type { Command } from "../log/types.ts";
 import type { Answer, CommandRequest, Failure, FailureReason } from "../transport/protocol.ts";
 import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./request-context.ts";

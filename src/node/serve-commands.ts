@@ -1,4 +1,4 @@
-import type { Quota } from "../log/tenant-limits.ts";
+import type { Quota } from "../log/documents.ts";
 import { lowered } from "../soft-invariant.ts";
 import { answerTo } from "../transport/answer-of.ts";
 import type { Answer, CommandsRequest, Failure, OutcomeAnswer } from "../transport/protocol.ts";

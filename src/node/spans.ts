@@ -1,4 +1,4 @@
-import type { Span } from "../log/seek.ts";
+import type { Span } from "../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../log/types.ts";
 import type { Life, LogView } from "../log/view.ts";
 import { lost, type Reading } from "./archive/reading.ts";

@@ -1,8 +1,8 @@
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
-import { appendCommand, createCommand } from "../log/commands.ts";
+import { CATALOGUE } from "../log/limits.ts";
 import { decodeRecords, encodeRecords } from "../log/records.ts";
-import { CATALOGUE } from "../log/reserved.ts";
+import { appendCommand, createCommand } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Page } from "../transport/protocol.ts";

@@ -1,5 +1,5 @@
-import { TENANTS_LOG } from "../log/reserved.ts";
-import { decodeLimits, type Limits, noLimits, type Usage } from "../log/tenant-limits.ts";
+import { decodeLimits, type Limits, noLimits, type Usage } from "../log/documents.ts";
+import { TENANTS_LOG } from "../log/limits.ts";
 import type { UsageQuery } from "../transport/protocol.ts";
 import { ask, type Consistency } from "./query.ts";
 import type { Visit } from "./visit.ts";

@@ -1,5 +1,5 @@
-import { appendCommand } from "../log/commands.ts";
 import type { Appended } from "../log/outcome.ts";
+import { appendCommand } from "../log/state.ts";
 import type { AppendCommand } from "../log/types.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import { AppendQueue } from "./append-queue.ts";

@@ -1,7 +1,7 @@
 import { eachRecord } from "../http/page.ts";
 import { pageBytes } from "../http/page-body.ts";
 import { RecordJson } from "../http/record-json.ts";
-import { ByteWriter } from "../log/byte-writer.ts";
+import { ByteWriter } from "../log/bytes.ts";
 import type { TailEnd } from "../node/subscriber.ts";
 import type { Page } from "../transport/protocol.ts";
 import { endText } from "./messages.ts";

@@ -1,7 +1,6 @@
-import { firstNeeded, isHeld } from "../log/forks.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import type { LogId } from "../log/types.ts";
-import type { Life, LogView } from "../log/view.ts";
+import { firstNeeded, isHeld, type Life, type LogView } from "../log/view.ts";
 import type { Index, SnapshotMark } from "../raft/types.ts";
 import type { PLAIN, RowKind } from "./row-kinds.ts";
 

@@ -1,5 +1,4 @@
-import { batchOf } from "../log/batch-of.ts";
-import { decodeLogEntry } from "../log/entry-codec.ts";
+import { batchOf, decodeLogEntry } from "../log/entry-codec.ts";
 import { ENTRY_BYTES_MAX } from "../log/limits.ts";
 import type { LogEntry, LogId, LogState, ProducerTuple, Seq, StoredBatch, Volume } from "../log/types.ts";
 import type { ProducerBatch } from "../log/view.ts";

@@ -1,4 +1,4 @@
-import { compareUtf8 } from "../log/compare-utf8.ts";
+import { compareUtf8 } from "../log/bytes.ts";
 import type { Document } from "../log/view.ts";
 import { toIndex } from "../raft/types.ts";
 import type { DocumentRange } from "./contract.ts";

@@ -1,7 +1,7 @@
 import { closeArray, comma, openArray, quote } from "../http/json-bytes.ts";
 import { eachRecord } from "../http/page.ts";
-import type { BatchReader } from "../log/batch-reader.ts";
-import { ByteWriter } from "../log/byte-writer.ts";
+import { ByteWriter } from "../log/bytes.ts";
+import type { BatchReader } from "../log/records.ts";
 import type { Page } from "../transport/protocol.ts";
 import type { ContentKind } from "./content-type.ts";
 

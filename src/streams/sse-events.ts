@@ -1,5 +1,5 @@
 import * as z from "../http/zod.ts";
-import { ByteWriter } from "../log/byte-writer.ts";
+import { ByteWriter } from "../log/bytes.ts";
 import { isEmpty, isEnd } from "../transport/page.ts";
 import type { Page } from "../transport/protocol.ts";
 import type { ContentKind } from "./content-type.ts";

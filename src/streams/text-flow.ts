@@ -1,5 +1,5 @@
 import { recordsOf } from "../http/page.ts";
-import { concat } from "../log/concat.ts";
+import { concat } from "../log/bytes.ts";
 import { isEnd } from "../transport/page.ts";
 import type { Page } from "../transport/protocol.ts";
 import type { Place } from "./offset.ts";

@@ -1,5 +1,5 @@
-import { CodecError } from "../log/codec-error.ts";
 import { type OutcomeOf, outcomeKinds } from "../log/outcome.ts";
+import { CodecError } from "../log/packed.ts";
 import type { Command } from "../log/types.ts";
 import type {
   Answer,

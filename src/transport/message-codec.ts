@@ -1,5 +1,4 @@
-import { CodecError } from "../log/codec-error.ts";
-import { pack, toBytes, toNatural, unpack } from "../log/packed.ts";
+import { CodecError, pack, toBytes, toNatural, unpack } from "../log/packed.ts";
 import type { Message } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 

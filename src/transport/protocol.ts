@@ -1,5 +1,5 @@
+import type { Limits, Quota, Usage } from "../log/documents.ts";
 import type { Outcome } from "../log/outcome.ts";
-import type { Limits, Quota, Usage } from "../log/tenant-limits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../log/types.ts";
 import type { Document } from "../log/view.ts";
 import type { Configuration } from "../raft/configuration.ts";

@@ -1,5 +1,4 @@
-import { CodecError } from "../log/codec-error.ts";
-import { pack, toNatural, unpack } from "../log/packed.ts";
+import { CodecError, pack, toNatural, unpack } from "../log/packed.ts";
 import type { Index } from "../raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answer-of.ts";
 import {

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { frame } from "../../src/backup/frames.ts";
 import { encodePart, type Part, partsOf } from "../../src/backup/parts.ts";
-import { createCommand } from "../../src/log/commands.ts";
 import { pack } from "../../src/log/packed.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { appendTo, begun, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";

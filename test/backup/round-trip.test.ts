@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { decodeConsumer } from "../../src/log/consumer.ts";
 import { decide } from "../../src/log/decide.ts";
+import { decodeConsumer } from "../../src/log/documents.ts";
 import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { decodeRecords } from "../../src/log/records.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Command, CreateCommand } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";

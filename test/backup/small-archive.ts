@@ -1,9 +1,8 @@
-import { archival, nextVolume } from "../../src/log/archive.ts";
-import { concat } from "../../src/log/concat.ts";
+import { archival, nameOf, nextVolume } from "../../src/log/archive.ts";
+import { concat } from "../../src/log/bytes.ts";
+import { checksumOf, encodePart } from "../../src/log/entry-codec.ts";
 import { slotOfLife } from "../../src/log/slot.ts";
 import { toSeq, type Volume } from "../../src/log/types.ts";
-import { checksumOf, encodePart } from "../../src/log/volume-codec.ts";
-import { nameOf } from "../../src/log/volume-name.ts";
 import { PartsMissing } from "../../src/node/archive/reading.ts";
 import { Shelf } from "../../src/node/archive/shelf.ts";
 import { resultOf } from "../../src/node/queries.ts";

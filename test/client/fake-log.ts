@@ -1,7 +1,6 @@
 import { appendedJson } from "../../src/http/append-output.ts";
-import { appendCommand, createCommand } from "../../src/log/commands.ts";
 import { decide } from "../../src/log/decide.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command, ProducerTuple } from "../../src/log/types.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";
 import { begun, lastIndex, run } from "../storage/fixture.ts";

@@ -1,9 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { isObsolete, nextVolume } from "../../src/log/archive.ts";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { isObsolete, nameOf, nextVolume, parseName } from "../../src/log/archive.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { ArchiveRule, Command, Volume } from "../../src/log/types.ts";
-import { nameOf, parseName } from "../../src/log/volume-name.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { archive, batchBytes, fill, volumeOf } from "../storage/archived.ts";

@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { type Command, type ProducerTuple, toSeq } from "../../src/log/types.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";

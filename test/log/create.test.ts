@@ -1,9 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
 import { decide } from "../../src/log/decide.ts";
 import { FORK_DEPTH_MAX } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
-import { keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import type { Command, CreateCommand, Settings } from "../../src/log/types.ts";
 import { appendTo, begun, everything, forkOf, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";

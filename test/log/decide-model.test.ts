@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { appendCommand, createCommand } from "../../src/log/commands.ts";
 import { decide } from "../../src/log/decide.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
+import { appendCommand, createCommand } from "../../src/log/state.ts";
 import type { AppendCommand, Command } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";

@@ -1,10 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { appendCommand, createCommand } from "../../src/log/commands.ts";
-import { consumerKey } from "../../src/log/consumer.ts";
 import { decide } from "../../src/log/decide.ts";
 import type { Decision } from "../../src/log/decision.ts";
+import { consumerKey } from "../../src/log/documents.ts";
 import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
 import {
   type AppendCommand,
   type Command,

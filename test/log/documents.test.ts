@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { decodeConsumer, encodeConsumer } from "../../src/log/consumer.ts";
+import { decodeConsumer, encodeConsumer } from "../../src/log/documents.ts";
 import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { type Command, type ConsumerCommand, type DocumentCommand, toSeq } from "../../src/log/types.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";

@@ -1,8 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { CodecError } from "../../src/log/codec-error.ts";
 import { decodeLogEntry, encodeLogEntry } from "../../src/log/entry-codec.ts";
-import { pack } from "../../src/log/packed.ts";
+import { CodecError, pack } from "../../src/log/packed.ts";
 import { type LogEntry, type LogState, toSeq } from "../../src/log/types.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { appendCommand } from "../../src/log/commands.ts";
-import { canJoin, joined, jointsOf, partOf } from "../../src/log/joint-append.ts";
+import { canJoin, joined, jointsOf, partOf } from "../../src/log/decide-append.ts";
 import { BATCH_RECORDS_MAX } from "../../src/log/limits.ts";
 import { decodeRecords, encodeRecords } from "../../src/log/records.ts";
+import { appendCommand } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 

@@ -1,7 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { BatchReader } from "../../src/log/batch-reader.ts";
-import { CodecError } from "../../src/log/codec-error.ts";
 import {
   BATCH_BYTES_MAX,
   BATCH_RECORDS_MAX,
@@ -9,8 +7,9 @@ import {
   HEADERS_MAX,
   RECORD_BYTES_MAX,
 } from "../../src/log/limits.ts";
-import { pack } from "../../src/log/packed.ts";
+import { CodecError, pack } from "../../src/log/packed.ts";
 import {
+  BatchReader,
   decodeRecords,
   encodeRecords,
   joinBatches,

@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
 import { slotOf } from "../../src/log/slot.ts";
-import { plainSettings, plainState } from "../../src/log/state.ts";
+import { createCommand, plainSettings, plainState } from "../../src/log/state.ts";
 import {
   type BatchStep,
   type BeginStep,

@@ -1,9 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { seek } from "../../src/log/seek.ts";
-import { keepAll, plainSettings } from "../../src/log/state.ts";
-import { sweep } from "../../src/log/sweep.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import { seek, sweep } from "../../src/log/sweep.ts";
 import type { Command, LogEntry, Settings } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { appendTo, begun, everything, forkOf, run } from "../storage/fixture.ts";

@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { FanOut } from "../../src/node/fan-out.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { costMs } from "../../src/transport/pace.ts";

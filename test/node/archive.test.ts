@@ -1,8 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings } from "../../src/log/state.ts";
-import { ITEM_BYTES } from "../../src/log/tenant-limits.ts";
+import { ITEM_BYTES } from "../../src/log/documents.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { LogView } from "../../src/log/view.ts";
 import type { ArchiveOptions } from "../../src/node/archive/archiver.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { Node } from "../../src/node/node.ts";
 import { evaluate } from "../../src/node/queries.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";

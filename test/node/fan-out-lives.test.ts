@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/fan-out.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";

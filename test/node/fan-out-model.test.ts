@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { type LogId, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/fan-out.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";

@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { type Command, type LogId, toSeq } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/fan-out.ts";
 import type { Replica } from "../../src/node/replica.ts";

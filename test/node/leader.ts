@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { ObjectStore } from "../../src/node/archive/object-store.ts";
 import { Node } from "../../src/node/node.ts";
 import type { NodeOptions } from "../../src/node/options.ts";

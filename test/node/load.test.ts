@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, FailureReason, Request } from "../../src/transport/protocol.ts";
 import { between } from "../raft/harness/messages.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { SUBSCRIPTIONS_LOG } from "../../src/log/reserved.ts";
+import { SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
 import { toIndex } from "../../src/raft/types.ts";

@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";

@@ -1,8 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { SUBSCRIPTIONS_LOG } from "../../src/log/reserved.ts";
-import { keepAll, plainSettings } from "../../src/log/state.ts";
-import { noLimits } from "../../src/log/tenant-limits.ts";
+import { noLimits } from "../../src/log/documents.ts";
+import { SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
 import type { Answer, Carried } from "../../src/transport/protocol.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
 import { decide } from "../../src/log/decide.ts";
 import { decodeRecords } from "../../src/log/records.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Command, CreateEntry } from "../../src/log/types.ts";
 import { evaluate } from "../../src/node/queries.ts";
 import type { Page, PageQuery, QueryResult } from "../../src/transport/protocol.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { CATALOGUE, TENANTS_LOG } from "../../src/log/reserved.ts";
+import { CATALOGUE, TENANTS_LOG } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { Node } from "../../src/node/node.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";

@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { keepAll, plainSettings } from "../../src/log/state.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { type Settings, toSeq } from "../../src/log/types.ts";
 import type { Life } from "../../src/log/view.ts";
 import { toIndex } from "../../src/raft/types.ts";

@@ -1,9 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { TENANTS_LOG } from "../../src/log/reserved.ts";
-import { plainSettings } from "../../src/log/state.ts";
-import { encodeLimits, ITEM_BYTES, type Limits, noLimits } from "../../src/log/tenant-limits.ts";
+import { encodeLimits, ITEM_BYTES, type Limits, noLimits } from "../../src/log/documents.ts";
+import { TENANTS_LOG } from "../../src/log/limits.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/fan-out.ts";
 import { usageOf } from "../../src/node/quotas.ts";

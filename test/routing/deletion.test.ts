@@ -1,6 +1,6 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Env } from "../../src/http/env.ts";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { Deletable } from "../../src/node/deletion.ts";
 import { archivePrefix } from "../../src/node/object-host.ts";
 import { bootstrap } from "../../src/routing/bootstrap.ts";

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { everything } from "../../src/http/auth.ts";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/fan-out.ts";
 import { serverMessage } from "../../src/sessions/output.ts";

@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { everything } from "../../src/http/auth.ts";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { closeCodes, sessionLimits, TAIL_CREDIT } from "../../src/sessions/protocol.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { messageFormat } from "../../src/sessions/tail-format.ts";
 import type { Page } from "../../src/transport/protocol.ts";

@@ -1,4 +1,4 @@
-import { CodecError } from "../../src/log/codec-error.ts";
+import { CodecError } from "../../src/log/packed.ts";
 import { bootstrapIdentity, type Identity } from "../../src/raft/configuration.ts";
 import { StorageError } from "../../src/storage/error.ts";
 import "../fatal-invariants.ts";

@@ -1,6 +1,6 @@
 import { archival } from "../../src/log/archive.ts";
-import { createCommand } from "../../src/log/commands.ts";
 import { slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { type Command, toSeq, type Volume } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";

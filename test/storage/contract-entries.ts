@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import {
   appendTo,

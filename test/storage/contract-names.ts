@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { appendTo, begun, everything, forkOf, run, type WithStorage } from "./fixture.ts";

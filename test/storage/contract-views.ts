@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { plainSettings, plainState } from "../../src/log/state.ts";
+import { createCommand, plainSettings, plainState } from "../../src/log/state.ts";
 import { type DocumentCommand, type Settings, toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { appendTo, begun, everything, forkOf, persist, run, type WithStorage } from "./fixture.ts";

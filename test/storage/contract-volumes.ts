@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
 import { decodeLogEntry } from "../../src/log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { archive, fill, volumeOf } from "./archived.ts";

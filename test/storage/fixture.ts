@@ -1,8 +1,7 @@
-import { appendCommand, createCommand } from "../../src/log/commands.ts";
 import { decide } from "../../src/log/decide.ts";
 import { encodeLogEntry } from "../../src/log/entry-codec.ts";
 import { encodeRecords } from "../../src/log/records.ts";
-import { plainState } from "../../src/log/state.ts";
+import { appendCommand, createCommand, plainState } from "../../src/log/state.ts";
 import {
   type AlterEntry,
   type AppendCommand,

@@ -1,9 +1,7 @@
 import fc from "fast-check";
-import { createCommand } from "../../src/log/commands.ts";
-import { isHeld } from "../../src/log/forks.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
-import type { Document } from "../../src/log/view.ts";
+import { type Document, isHeld } from "../../src/log/view.ts";
 import { evaluate } from "../../src/node/queries.ts";
 import type { Persist } from "../../src/raft/ready.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
 import { archive, fill, volumeOf } from "./archived.ts";

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { CodecError } from "../../src/log/codec-error.ts";
-import { pack, unpack } from "../../src/log/packed.ts";
+import { CodecError, pack, unpack } from "../../src/log/packed.ts";
 import { firstFormat } from "../../src/raft/format.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";

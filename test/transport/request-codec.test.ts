@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { CodecError } from "../../src/log/codec-error.ts";
-import { createCommand } from "../../src/log/commands.ts";
-import { pack } from "../../src/log/packed.ts";
+import { CodecError, pack } from "../../src/log/packed.ts";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { decodeCall, decodeReply, encodeCall, encodeReply } from "../../src/transport/request-codec.ts";

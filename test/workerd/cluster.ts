@@ -1,9 +1,9 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, onTestFinished, vi } from "vitest";
-import { appendCommand, createCommand } from "../../src/log/commands.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import { encodeRecords } from "../../src/log/records.ts";
+import { appendCommand, createCommand } from "../../src/log/state.ts";
 import type { ProducerTuple } from "../../src/log/types.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";

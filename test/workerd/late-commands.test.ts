@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { appendCommand, createCommand } from "../../src/log/commands.ts";
 import { encodeRecords } from "../../src/log/records.ts";
-import { plainSettings } from "../../src/log/state.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { askNode, linkTo, type NodeLink } from "../../src/transport/object.ts";
 import type { Answer } from "../../src/transport/protocol.ts";

@@ -1,8 +1,6 @@
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/commands.ts";
-import { CONSUMER_PREFIX } from "../../src/log/consumer.ts";
-import { keepAll, plainSettings } from "../../src/log/state.ts";
-import { noLimits } from "../../src/log/tenant-limits.ts";
+import { CONSUMER_PREFIX, noLimits } from "../../src/log/documents.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";

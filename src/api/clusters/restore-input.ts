@@ -5,8 +5,6 @@ import { Problem } from "../../http/problem.ts";
 import { producerId } from "../../http/producer-headers.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
-import { BatchReader } from "../../log/batch-reader.ts";
-import { CodecError } from "../../log/codec-error.ts";
 import {
   ENTRY_BYTES_MAX,
   EXPIRES_AT_MAX,
@@ -17,7 +15,8 @@ import {
   TTL_SECONDS_MAX,
   WRITER_SEQ_LENGTH_MAX,
 } from "../../log/limits.ts";
-import { unpack } from "../../log/packed.ts";
+import { CodecError, unpack } from "../../log/packed.ts";
+import { BatchReader } from "../../log/records.ts";
 import { type RestoreCommand, toSeq } from "../../log/types.ts";
 import { membersIn } from "./packed-members.ts";
 

@@ -8,9 +8,9 @@ import { clusterName, deadlineQuery, logPrefix } from "../../http/parameters.ts"
 import { serve } from "../../http/route.ts";
 import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
-import { createCommand } from "../../log/commands.ts";
-import { TENANTS_LOG } from "../../log/reserved.ts";
-import { decodeLimits, encodeLimits, hasLimits } from "../../log/tenant-limits.ts";
+import { decodeLimits, encodeLimits, hasLimits } from "../../log/documents.ts";
+import { TENANTS_LOG } from "../../log/limits.ts";
+import { createCommand } from "../../log/state.ts";
 import { carryOut } from "../../routing/carry-out.ts";
 import type { Api } from "../../routing/context.ts";
 import { ask, newest } from "../../routing/query.ts";

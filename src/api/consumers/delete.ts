@@ -5,7 +5,7 @@ import { serve } from "../../http/route.ts";
 import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import { consumerIn } from "../../log/consumer.ts";
+import { consumerIn } from "../../log/documents.ts";
 import type { Document } from "../../log/view.ts";
 import { carryOut } from "../../routing/carry-out.ts";
 import type { Api } from "../../routing/context.ts";

@@ -1,5 +1,5 @@
 import { Problem } from "../../http/problem.ts";
-import { consumerKey } from "../../log/consumer.ts";
+import { consumerKey } from "../../log/documents.ts";
 import type { Document } from "../../log/view.ts";
 import { describeLog } from "../../routing/describe.ts";
 import { ask, type Consistency, found } from "../../routing/query.ts";

@@ -6,7 +6,7 @@ import { serve } from "../../http/route.ts";
 import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import { CONSUMER_PREFIX, consumerKey } from "../../log/consumer.ts";
+import { CONSUMER_PREFIX, consumerKey } from "../../log/documents.ts";
 import type { Api } from "../../routing/context.ts";
 import { visit } from "../../routing/visit.ts";
 import { consumerDocuments } from "./documents.ts";

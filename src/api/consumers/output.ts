@@ -1,5 +1,5 @@
 import * as z from "../../http/zod.ts";
-import { CONSUMER_PREFIX, consumerIn } from "../../log/consumer.ts";
+import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
 import type { Consumer } from "../../log/outcome.ts";
 import type { Document } from "../../log/view.ts";
 

@@ -1,5 +1,5 @@
 import { Problem } from "../../http/problem.ts";
-import { CONSUMER_PREFIX, consumerIn } from "../../log/consumer.ts";
+import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
 import { ask } from "../../routing/query.ts";
 import type { Visit } from "../../routing/visit.ts";
 import type { Metric } from "./exposition.ts";

@@ -1,7 +1,8 @@
-import { archival, nextVolume } from "../../log/archive.ts";
-import { concat } from "../../log/concat.ts";
-import type { Span } from "../../log/seek.ts";
+import { archival, nameOf, nextVolume } from "../../log/archive.ts";
+import { concat } from "../../log/bytes.ts";
+import { checksumOf, encodePart, isIntactPart } from "../../log/entry-codec.ts";
 import { slotOfLife } from "../../log/slot.ts";
+import type { Span } from "../../log/sweep.ts";
 import {
   type ArchiveRule,
   type LogEntry,
@@ -11,8 +12,6 @@ import {
   type VolumePart,
 } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
-import { checksumOf, encodePart, isIntactPart } from "../../log/volume-codec.ts";
-import { nameOf } from "../../log/volume-name.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { type Index, type Term, toIndex } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";

@@ -1,7 +1,7 @@
-import { type Span, seek } from "../../log/seek.ts";
+import { nameOf } from "../../log/archive.ts";
+import { type Span, seek } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq, type Volume } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
-import { nameOf } from "../../log/volume-name.ts";
 import type { Entry, Index } from "../../raft/types.ts";
 import type { BatchRange, Storage } from "../../storage/contract.ts";
 import { StorageError } from "../../storage/error.ts";

@@ -1,8 +1,7 @@
-import { isObsolete } from "../../log/archive.ts";
+import { folderOf, folderOfSlot, isObsolete } from "../../log/archive.ts";
 import { SLOTS, slotOfLife } from "../../log/slot.ts";
 import type { LogId } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
-import { folderOf, folderOfSlot } from "../../log/volume-name.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import type { Notes } from "../notes.ts";
 import type { ArchiveOptions, ArchiveParts } from "./archiver.ts";

@@ -1,5 +1,5 @@
+import { decodePart, isIntactPart } from "../../log/entry-codec.ts";
 import type { VolumePart } from "../../log/types.ts";
-import { decodePart, isIntactPart } from "../../log/volume-codec.ts";
 import type { Entry } from "../../raft/types.ts";
 import { lowered } from "../../soft-invariant.ts";
 import { costMs, type Pace } from "../../transport/pace.ts";

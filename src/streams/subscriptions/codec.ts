@@ -1,5 +1,4 @@
-import { CodecError } from "../../log/codec-error.ts";
-import { pack, unpack } from "../../log/packed.ts";
+import { CodecError, pack, unpack } from "../../log/packed.ts";
 import type { Subscription } from "./state.ts";
 
 /**

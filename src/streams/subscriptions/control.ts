@@ -1,4 +1,4 @@
-import type { Quota } from "../../log/tenant-limits.ts";
+import type { Quota } from "../../log/documents.ts";
 import type { Backing } from "./backing.ts";
 import { configurationHash, LINKS_MAX, PREFIX_LINKS_MAX, SUBSCRIPTIONS_MAX } from "./configuration.ts";
 import { firstLinks, isMatched, linked, unlinked } from "./links.ts";

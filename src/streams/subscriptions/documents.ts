@@ -1,7 +1,7 @@
 import { Problem } from "../../http/problem.ts";
-import { createCommand } from "../../log/commands.ts";
+import { SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import type { OutcomeOf } from "../../log/outcome.ts";
-import { SUBSCRIPTIONS_LOG } from "../../log/reserved.ts";
+import { createCommand } from "../../log/state.ts";
 import type { DocumentCommand } from "../../log/types.ts";
 import type { Document } from "../../log/view.ts";
 import { outcomeUnknown } from "../../routing/attempts.ts";

@@ -1,5 +1,5 @@
 import type * as z from "../../http/zod.ts";
-import type { Limits } from "../../log/tenant-limits.ts";
+import type { Limits } from "../../log/documents.ts";
 import type { refusalOutput } from "./output.ts";
 import { refusalStatus, type SubscriptionRefusal } from "./refusal.ts";
 import type { Ack, SubscriptionConfiguration, WakeRef } from "./state.ts";

@@ -1,4 +1,4 @@
-import type { Limits } from "../../log/tenant-limits.ts";
+import type { Limits } from "../../log/documents.ts";
 /** The configuration of a subscription (Durable Streams §6.2), normalized. */
 export interface SubscriptionConfiguration {
   readonly type: "webhook" | "pull-wake";

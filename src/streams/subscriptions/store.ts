@@ -1,4 +1,4 @@
-import { SUBSCRIPTION_PREFIX } from "../../log/reserved.ts";
+import { SUBSCRIPTION_PREFIX } from "../../log/limits.ts";
 import type { Document } from "../../log/view.ts";
 import { decodeSubscription, encodeSubscription } from "./codec.ts";
 import type { Documents } from "./documents.ts";

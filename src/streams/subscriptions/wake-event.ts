@@ -1,7 +1,7 @@
 import { Problem } from "../../http/problem.ts";
 import type * as z from "../../http/zod.ts";
-import { appendCommand } from "../../log/commands.ts";
 import { encodeRecords } from "../../log/records.ts";
+import { appendCommand } from "../../log/state.ts";
 import type { Backing } from "./backing.ts";
 import type { wakeEventOutput } from "./output.ts";
 import type { Subscription } from "./state.ts";

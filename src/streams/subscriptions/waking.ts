@@ -1,4 +1,4 @@
-import { isInForce } from "../../log/consumer.ts";
+import { isInForce } from "../../log/documents.ts";
 import { isStopped, nextRetry, pauseMsMax } from "./backoff.ts";
 import { type EndsByPath, hasUntold, isPending, type Look, relinked, told } from "./links.ts";
 import type { Link, Subscription } from "./state.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { createCommand } from "../../../src/log/commands.ts";
+import { createCommand } from "../../../src/log/state.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;

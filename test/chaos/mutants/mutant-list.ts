@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a producer's retry is stored again",
-    file: "src/log/producer.ts",
+    file: "src/log/decide-append.ts",
     original: 'if (batch !== null) return { kind: "duplicate", batch, lastSeq };',
     fault: 'if (batch !== null) return { kind: "next" };',
   },

@@ -1,4 +1,4 @@
-import { consumerKey, decodeConsumer } from "../../../src/log/consumer.ts";
+import { consumerKey, decodeConsumer } from "../../../src/log/documents.ts";
 import type { Consumer, Lease } from "../../../src/log/outcome.ts";
 import { require } from "./finding.ts";
 import type { ReplayedLife } from "./replayed-life.ts";

@@ -1,5 +1,4 @@
-import { batchOf } from "../../../src/log/batch-of.ts";
-import { decodeLogEntry } from "../../../src/log/entry-codec.ts";
+import { batchOf, decodeLogEntry } from "../../../src/log/entry-codec.ts";
 import { type Entry, toIndex } from "../../../src/raft/types.ts";
 import type { Histories } from "../clients/history.ts";
 import type { Bucket } from "../world/bucket.ts";

@@ -1,5 +1,4 @@
-import { appendCommand, createCommand } from "../../../src/log/commands.ts";
-import { plainSettings } from "../../../src/log/state.ts";
+import { appendCommand, createCommand, plainSettings } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import type { Answer, Request } from "../../../src/transport/protocol.ts";

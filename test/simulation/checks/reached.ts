@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX } from "../../../src/log/consumer.ts";
+import { CONSUMER_PREFIX } from "../../../src/log/documents.ts";
 import { isDeletable } from "../clients/log-names.ts";
 import type { Marks } from "../world/trace.ts";
 import { hasPassedOn } from "./consumers.ts";

@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX } from "../../../src/log/consumer.ts";
+import { CONSUMER_PREFIX } from "../../../src/log/documents.ts";
 import { decodeLogEntry } from "../../../src/log/entry-codec.ts";
 import type {
   AlterEntry,

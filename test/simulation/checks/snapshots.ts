@@ -1,5 +1,4 @@
-import { batchOf } from "../../../src/log/batch-of.ts";
-import { decodeLogEntry, encodeLogEntry } from "../../../src/log/entry-codec.ts";
+import { batchOf, decodeLogEntry, encodeLogEntry } from "../../../src/log/entry-codec.ts";
 import { createEntry, type InstallSnapshot } from "../../../src/raft/messages.ts";
 import type { SnapshotWrite } from "../../../src/raft/ready.ts";
 import type { Entry, NodeId, Options } from "../../../src/raft/types.ts";

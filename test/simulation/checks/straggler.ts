@@ -1,4 +1,4 @@
-import { createCommand } from "../../../src/log/commands.ts";
+import { createCommand } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import type { Ground } from "../clients/client.ts";

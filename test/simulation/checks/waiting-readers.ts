@@ -1,4 +1,4 @@
-import { appendCommand } from "../../../src/log/commands.ts";
+import { appendCommand } from "../../../src/log/state.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import type { Answer } from "../../../src/transport/protocol.ts";
 import { type Ground, isDefinite, outcomeOf } from "../clients/client.ts";

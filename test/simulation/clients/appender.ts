@@ -1,4 +1,4 @@
-import { appendCommand, createCommand } from "../../../src/log/commands.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/transport/protocol.ts";
 import { require } from "../checks/finding.ts";

@@ -1,4 +1,4 @@
-import { appendCommand, createCommand } from "../../../src/log/commands.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import type { Answer, QueryAnswer } from "../../../src/transport/protocol.ts";

@@ -1,5 +1,4 @@
-import { createCommand } from "../../../src/log/commands.ts";
-import { archiveByDefault } from "../../../src/log/state.ts";
+import { archiveByDefault, createCommand } from "../../../src/log/state.ts";
 import type { Settings } from "../../../src/log/types.ts";
 import type { LogHistory } from "./history.ts";
 import { logName } from "./log-names.ts";

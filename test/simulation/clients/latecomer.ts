@@ -1,5 +1,4 @@
-import { createCommand } from "../../../src/log/commands.ts";
-import { plainSettings } from "../../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import type { Command } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/transport/protocol.ts";
 import { Client } from "./client.ts";

@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/log/consumer.ts";
+import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/log/documents.ts";
 import type { Consumer } from "../../../src/log/outcome.ts";
 import type { ConsumerCommand } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";

@@ -1,5 +1,5 @@
-import { appendCommand } from "../../../src/log/commands.ts";
 import type { Outcome } from "../../../src/log/outcome.ts";
+import { appendCommand } from "../../../src/log/state.ts";
 import type { AppendCommand, Command } from "../../../src/log/types.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import type { Answer, Failure, QueryAnswer } from "../../../src/transport/protocol.ts";

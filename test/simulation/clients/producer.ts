@@ -1,5 +1,5 @@
-import { appendCommand, createCommand } from "../../../src/log/commands.ts";
 import type { Appended, Refusal } from "../../../src/log/outcome.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import type { AppendCommand } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/transport/protocol.ts";
 import { require } from "../checks/finding.ts";

@@ -44,7 +44,7 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "damaged bytes are taken for a volume",
-    file: "src/log/volume-codec.ts",
+    file: "src/log/entry-codec.ts",
     original: "return bytes.length === length && checksumOf(bytes) === checksum;",
     fault: "return bytes.length === length || checksumOf(bytes) === checksum;",
   },

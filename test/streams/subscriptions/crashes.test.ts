@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { Problem } from "../../../src/http/problem.ts";
-import { createCommand } from "../../../src/log/commands.ts";
+import { createCommand } from "../../../src/log/state.ts";
 import { formatOffset } from "../../../src/streams/offset.ts";
 import { done, Receiver } from "./receiver.ts";
 import { Stage } from "./stage.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SUBSCRIPTIONS_LOG } from "../../../src/log/reserved.ts";
+import { SUBSCRIPTIONS_LOG } from "../../../src/log/limits.ts";
 import { Documents } from "../../../src/streams/subscriptions/documents.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 

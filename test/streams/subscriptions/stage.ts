@@ -1,6 +1,6 @@
 import { expect, vi } from "vitest";
-import { appendCommand, createCommand } from "../../../src/log/commands.ts";
 import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
 import { Documents } from "../../../src/streams/subscriptions/documents.ts";
 import type { Operation, OperationReply } from "../../../src/streams/subscriptions/operation.ts";

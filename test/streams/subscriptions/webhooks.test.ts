@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createCommand } from "../../../src/log/commands.ts";
-import { plainSettings } from "../../../src/log/state.ts";
+import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { formatOffset } from "../../../src/streams/offset.ts";
 import { KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../../src/streams/subscriptions/key-rotation.ts";
 import type { OperationReply } from "../../../src/streams/subscriptions/operation.ts";

@@ -87,3 +87,23 @@ export class ByteWriter {
     this.#bytes = bytes;
   }
 }
+
+/** The bytes of all parts, one after the other. */
+export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    whole.set(part, at);
+    at += part.length;
+  }
+  return whole;
+}
+
+/** Orders texts by their UTF-8 bytes, like storage. JavaScript compares UTF-16 units. */
+export function compareUtf8(a: string, b: string): number {
+  const left = utf8.encode(a);
+  const right = utf8.encode(b);
+  const at = left.findIndex((byte, i) => byte !== right[i]);
+  if (at === -1) return left.length - right.length;
+  return (left[at] ?? 0) - (right[at] ?? -1);
+}
