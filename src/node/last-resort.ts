@@ -1,4 +1,4 @@
-import type { Ballast } from "../storage/ballast.ts";
+import type { Ballast } from "../storage/database.ts";
 
 /** The ballast is about this part of the data … */
 const share = 1 / 8;

@@ -1,8 +1,8 @@
 import type { Message } from "../raft/messages.ts";
 import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { Ballast } from "../storage/ballast.ts";
 import type { Storage } from "../storage/contract.ts";
+import type { Ballast } from "../storage/database.ts";
 import { Deadlines } from "../transport/deadlines.ts";
 import { NewsLink } from "../transport/deliverer.ts";
 import { Clock } from "../transport/monotonic-clock.ts";

@@ -1,6 +1,6 @@
 import type { Persist } from "../raft/ready.ts";
 import type { Entry, Index, LogReader, Term } from "../raft/types.ts";
-import { bytesRoom, takeWithin } from "../storage/prefix.ts";
+import { bytesRoom, takeWithin } from "../storage/contract.ts";
 import type { Scrubber } from "./scrubber.ts";
 
 /** Bytes of entries kept in memory. A peer that is further behind is served from storage. */

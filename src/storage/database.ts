@@ -25,3 +25,56 @@ export interface Database {
   readonly kv: { get(key: string): unknown };
   transactionSync<T>(body: () => T): T;
 }
+
+/** A row of ballast has at most this size, bytes. */
+const pieceBytesMax = 1_048_576;
+
+/** Whether the platform has refused a write, because the object or its account has no room. */
+export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
+
+/**
+ * Rows without meaning that hold room in a database. A full database still removes rows, so a node can drop these, and then has room
+ * for an election and for trims. No other state depends on them.
+ */
+export class Ballast {
+  /** Whether the last life of this object ended because the database was full. */
+  readonly wasFull: boolean;
+  readonly #sql: Sql;
+
+  constructor(sql: Sql, wasFull: boolean) {
+    this.#sql = sql;
+    this.wasFull = wasFull;
+  }
+
+  /** Its size, bytes. Null: it was dropped. */
+  read(): number | null {
+    return this.#sql.exec<{ bytes: number | null }>("SELECT max(until) AS bytes FROM ballast").one().bytes;
+  }
+
+  drop(): void {
+    this.#sql.exec("DELETE FROM ballast");
+  }
+
+  /** Writes a row that needs no room. Throws if the platform takes no write at all. */
+  touch(): void {
+    this.#sql.exec("UPDATE ballast SET zeros = x'' WHERE until = 0");
+  }
+
+  /** Holds `bytes`, a power of two, if there is as much room again beside them. Otherwise it is dropped. */
+  take(bytes: number): void {
+    const piece = Math.min(bytes, pieceBytesMax);
+    // SQLite undoes only the statement if this form finds no room. With VALUES it undoes the transaction, and that ends the object.
+    const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
+    this.drop();
+    try {
+      for (let until = piece; until <= 2 * bytes; until += piece) this.#sql.exec(insert, until, piece);
+      // A limit may refuse only the write after the one that passed it.
+      this.#sql.exec(insert, 0, 0);
+      this.#sql.exec("DELETE FROM ballast WHERE until > ?", bytes);
+    } catch (error) {
+      if (!isFullError(error)) throw error;
+      // If more than the statement was undone, the platform throws here too, and lets nothing leave.
+      this.drop();
+    }
+  }
+}

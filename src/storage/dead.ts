@@ -2,7 +2,7 @@ import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import type { LogId } from "../log/types.ts";
 import { firstNeeded, isHeld, type Life, type LogView } from "../log/view.ts";
 import type { Index, SnapshotMark } from "../raft/types.ts";
-import type { PLAIN, RowKind } from "./row-kinds.ts";
+import type { PLAIN, RowKind } from "./row.ts";
 
 type MilestoneKind = Exclude<RowKind, typeof PLAIN>;
 

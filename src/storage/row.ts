@@ -3,9 +3,8 @@ import { ENTRY_BYTES_MAX } from "../log/limits.ts";
 import type { LogEntry, LogId, LogState, ProducerTuple, Seq, StoredBatch, Volume } from "../log/types.ts";
 import type { ProducerBatch } from "../log/view.ts";
 import type { Persist, SnapshotWrite } from "../raft/ready.ts";
-import { type Entry, type Index, toIndex } from "../raft/types.ts";
-import { StorageError } from "./error.ts";
-import { type RowKind, traitsOf } from "./row-kinds.ts";
+import { type Entry, type EntryKind, type Index, toIndex } from "../raft/types.ts";
+import { StorageError } from "./contract.ts";
 
 /** `ENTRY_BYTES_MAX` is for a batch. This is for the rest of the entry, with a state of a log at its limits. */
 const framingBytesMax = 20_000;
@@ -158,4 +157,48 @@ export function toDocumentValue({ index, data }: Entry): Uint8Array | null {
   const logged = decodeLogEntry(data);
   if (logged.kind === "document") return logged.value;
   throw new StorageError("damaged-entry", `entry ${index} holds no document`, index);
+}
+
+/** The kind of a row: that of its log entry, but with a kind of its own for changes that trim. */
+export type RowKind = Exclude<EntryKind, "command"> | LogEntry["kind"] | "trim";
+
+interface RowTraits {
+  /** The kind of the entry for consensus. */
+  readonly entry: EntryKind;
+  /** Its effect on the life of a log; null if it belongs to no log. */
+  readonly life: "begins" | "goes on" | "ends" | null;
+  /** Whether it may change what readers of the log see. */
+  readonly touches: boolean;
+  /** Whether records may be dead once it is committed. */
+  readonly frees: boolean;
+}
+
+/** The traits of each kind that the statements need. A row of another kind is damaged. */
+const rowKinds = {
+  noop: { entry: "noop", life: null, touches: false, frees: false },
+  configuration: { entry: "configuration", life: null, touches: false, frees: false },
+  create: { entry: "command", life: "begins", touches: true, frees: false },
+  append: { entry: "command", life: "goes on", touches: true, frees: false },
+  alter: { entry: "command", life: "goes on", touches: true, frees: false },
+  trim: { entry: "command", life: "goes on", touches: true, frees: true },
+  delete: { entry: "command", life: "ends", touches: true, frees: true },
+  document: { entry: "command", life: "goes on", touches: false, frees: false },
+  archive: { entry: "command", life: "goes on", touches: false, frees: true },
+} as const satisfies Readonly<Record<RowKind, RowTraits>>;
+
+/** Only a batch: the one kind that compaction can skip, and that an index leaves out. */
+export const PLAIN = "append" satisfies RowKind;
+
+/** A row that tells of a volume of the archive. */
+export const VOLUME = "archive" satisfies RowKind;
+
+/** The traits of a row's kind; null if this program knows no such kind. */
+export function traitsOf(kind: string): RowTraits | null {
+  return Object.hasOwn(rowKinds, kind) ? rowKinds[kind as RowKind] : null;
+}
+
+/** A condition on the column `kind`: one of the kinds for which `isOne` holds. */
+export function kindIn(isOne: (traits: RowTraits) => boolean): string {
+  const kinds = Object.entries(rowKinds).filter(([, traits]) => isOne(traits));
+  return `kind IN (${kinds.map(([kind]) => `'${kind}'`).join(", ")})`;
 }

@@ -1,6 +1,6 @@
+import { StorageError } from "./contract.ts";
 import type { Sql } from "./database.ts";
-import { StorageError } from "./error.ts";
-import { VOLUME } from "./row-kinds.ts";
+import { VOLUME } from "./row.ts";
 
 /**
  * The node's own state.

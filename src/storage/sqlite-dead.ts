@@ -1,13 +1,14 @@
 import { decodeLogEntry, encodeLogEntry } from "../log/entry-codec.ts";
 import { type LogId, toSeq } from "../log/types.ts";
+import type { LogView } from "../log/view.ts";
 import { createEntry } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import type { Sql, SqlValue } from "./database.ts";
 import type { CompactedRows, Milestone, Unread } from "./dead.ts";
-import { PLAIN, VOLUME } from "./row-kinds.ts";
+import { PLAIN, VOLUME } from "./row.ts";
 import { isNoDocument, lastRowOfDocument } from "./schema.ts";
 import { type EntryRow, entryColumns, intactEntry } from "./sqlite-entries.ts";
-import { limitTo } from "./sqlite-reads.ts";
+import { isFreeing, limitTo } from "./sqlite-reads.ts";
 
 /** In the column `swept` of a row: its records are gone. */
 export const EMPTIED = 0;
@@ -54,7 +55,7 @@ function emptyRow(sql: Sql, { idx, term, id, epoch, seq, ...rest }: EmptiedRow):
 }
 
 /** Up to which record the batches of a log have lost their records, or are gone. */
-export const readEmptied = (sql: Sql, log: LogId): number =>
+const readEmptied = (sql: Sql, log: LogId): number =>
   sql.exec<{ until: number }>("SELECT until FROM emptied WHERE log = ?", log).toArray()[0]?.until ?? 0;
 
 /** Writes a row again that has lost its records already. False: it has not. */
@@ -274,4 +275,37 @@ export class SqliteCompactedRows implements CompactedRows {
     // Not `rowsWritten`, because that counts index rows too.
     return this.#sql.exec<{ removed: number }>("SELECT changes() AS removed").one().removed;
   }
+}
+
+/** Logs that are counted. More than that are rarely changed at once, and to count takes time. */
+const logsMax = 1_000;
+
+/** As `Storage.deadBytes`. `view` is as of `upTo`; the rows up to `judgedIndex` have no dead records left. */
+export function readDeadBytes(sql: Sql, view: LogView, judgedIndex: Index, upTo: Index): number {
+  const logs = sql
+    .exec(
+      `SELECT DISTINCT log FROM entries WHERE ${isFreeing} AND idx > ? AND idx <= ?
+       LIMIT ${logsMax}`,
+      judgedIndex,
+      upTo,
+    )
+    .raw<[log: number]>();
+  return Array.from(logs, ([log]) => toIndex(log)).reduce((sum, log) => sum + deadBytesOf(sql, view, log), 0);
+}
+
+/** From the first batch that is whole up to the last one that is trimmed. Each batch counts all bytes before it. */
+function deadBytesOf(sql: Sql, view: LogView, log: LogId): number {
+  const life = view.lifeOf(log);
+  if (life === null) return 0;
+  const [first] = sql
+    .exec<{ before: number }>(
+      `SELECT bytes - length(data) AS before FROM entries
+       WHERE log = ? AND ${isNoDocument} AND start >= ? AND count > 0
+       ORDER BY start LIMIT 1`,
+      log,
+      readEmptied(sql, log),
+    )
+    .toArray();
+  const end = life.deleted ? view.tail(log).bytes : life.state.trimmedBytes;
+  return first === undefined ? 0 : Math.max(0, end - Math.max(0, first.before));
 }

@@ -1,10 +1,9 @@
 import { encodeLogState } from "../log/state-codec.ts";
 import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
+import { StorageError } from "./contract.ts";
 import type { Sql, SqlValue } from "./database.ts";
-import { StorageError } from "./error.ts";
-import { assertNoGap, isSwept, type LogRow } from "./row.ts";
-import { traitsOf } from "./row-kinds.ts";
+import { assertNoGap, isSwept, type LogRow, traitsOf } from "./row.ts";
 
 const insert = `INSERT INTO entries
   (idx, term, kind, log, name, key, start, count, bytes, timestamp, producer, producer_epoch, producer_seq,

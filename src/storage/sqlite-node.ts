@@ -7,9 +7,8 @@ import {
   type SnapshotMark,
   toIndex,
 } from "../raft/types.ts";
-import type { Boot } from "./contract.ts";
+import { type Boot, StorageError } from "./contract.ts";
 import type { Sql, SqlValue } from "./database.ts";
-import { StorageError } from "./error.ts";
 
 /** How many of the last rows are compared with their neighbours at start … */
 const checkedRows = 256;

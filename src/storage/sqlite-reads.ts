@@ -1,13 +1,19 @@
-import { type LogId, toSeq } from "../log/types.ts";
+import { decodeLogState } from "../log/state-codec.ts";
+import { type LogId, toSeq, type Volume } from "../log/types.ts";
 import type { Life } from "../log/view.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
-import type { BatchRange, Holding, LogHead, NameRange } from "./contract.ts";
-import type { Sql } from "./database.ts";
-import { recordsFrom, takeWithin } from "./prefix.ts";
-import { kindIn } from "./row-kinds.ts";
+import {
+  type BatchRange,
+  type Holding,
+  type LogHead,
+  type NameRange,
+  recordsFrom,
+  takeWithin,
+} from "./contract.ts";
+import type { Sql, SqlCursor, SqlValue } from "./database.ts";
+import { kindIn, toVolumeOf, traitsOf } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf } from "./schema.ts";
 import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
-import { type LifeRow, lifeColumns, toLife, toLives } from "./sqlite-lives.ts";
 
 /**
  * With a bare `LIMIT ?` SQLite plans by its value, and so prepares the statement again at each use, at twice the cost.
@@ -226,3 +232,49 @@ export function readSwept(sql: Sql, after: Index, limit: number, upTo: Index): r
   );
   return toLives(rows);
 }
+
+type LifeRow = [idx: number, kind: string, log: number, name: string, state: ArrayBuffer];
+
+/** The columns that `toLives` reads. */
+export const lifeColumns = "idx, kind, log, name, state";
+
+/** The lives whose states are in these rows. */
+export function toLives(rows: SqlCursor<Record<string, SqlValue>>): Life[] {
+  return Array.from(rows.raw<LifeRow>(), toLife);
+}
+
+/** The life in the columns of `lifeColumns`. */
+function toLife([idx, kind, log, name, bytes]: LifeRow): Life {
+  const state = decodeLogState(new Uint8Array(bytes));
+  return { id: toIndex(log), name, deleted: traitsOf(kind)?.life === "ends", state, index: toIndex(idx) };
+}
+
+export function insertVolume(sql: Sql, index: Index, log: LogId, { until }: Volume): void {
+  sql.exec("INSERT INTO volumes (idx, log, until) VALUES (?, ?, ?)", index, log, until);
+}
+
+/** As `LogView.volumes`. Each volume of a log begins where the one before ends, or later. */
+export function readVolumes(
+  sql: Sql,
+  log: LogId,
+  from: number,
+  limit: number,
+  upTo: Index,
+): readonly Volume[] {
+  const rows = sql
+    .exec(
+      `SELECT ${entryColumns} FROM entries WHERE idx IN (
+         SELECT idx FROM volumes WHERE log = ?1 AND until > ?2 AND idx <= ?3 ORDER BY until ${limitTo(4)})
+       ORDER BY idx`,
+      log,
+      from,
+      upTo,
+      limit,
+    )
+    .raw<EntryRow>();
+  return Array.from(rows, (row) => toVolumeOf(toEntry(row)));
+}
+
+/** As `Storage.hasVolumes`. */
+export const hasVolumes = (sql: Sql): boolean =>
+  sql.exec("SELECT 1 FROM volumes LIMIT 1").toArray().length > 0;

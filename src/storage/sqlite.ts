@@ -2,33 +2,34 @@ import type { LogId, StoredBatch } from "../log/types.ts";
 import type { Document, Life, LogView } from "../log/view.ts";
 import type { Identity } from "../raft/configuration.ts";
 import { type Persist, voidsMark } from "../raft/ready.ts";
-import type { Entry, Index, Term } from "../raft/types.ts";
-import type {
-  BatchRange,
-  Boot,
-  Checked,
-  DocumentRange,
-  Holding,
-  LogHead,
-  NameRange,
-  RowPlace,
-  Storage,
-  Write,
+import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
+import {
+  type BatchRange,
+  type Boot,
+  type Checked,
+  type DocumentRange,
+  type Holding,
+  type LogHead,
+  type NameRange,
+  type RowPlace,
+  type Storage,
+  StorageError,
+  type Write,
 } from "./contract.ts";
 import type { Database, Sql } from "./database.ts";
 import { removeDeadRows } from "./dead.ts";
-import { StorageError } from "./error.ts";
-import { lastIndexAfter, toLogRow, toStoredBatch } from "./row.ts";
+import { hasLostRecords, lastIndexAfter, PLAIN, toLogRow, toStoredBatch } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
-import { SqliteCompactedRows } from "./sqlite-dead.ts";
-import { readDeadBytes } from "./sqlite-dead-bytes.ts";
-import { readDocuments } from "./sqlite-documents.ts";
+import { emptyAgain, readDeadBytes, SqliteCompactedRows, withoutState } from "./sqlite-dead.ts";
 import {
   deleteEntriesFrom,
   insertEntry,
+  intactEntry,
+  lastWithin,
   readConfiguration,
   readEntries,
   readLastIndex,
+  readRaw,
   readRows,
   readTerm,
 } from "./sqlite-entries.ts";
@@ -43,6 +44,8 @@ import {
   updateSnapshot,
 } from "./sqlite-node.ts";
 import {
+  hasVolumes,
+  insertVolume,
   readBatchEntries,
   readForkNames,
   readFreed,
@@ -53,9 +56,7 @@ import {
   readSwept,
   readTouched,
 } from "./sqlite-reads.ts";
-import { checkRows, mendRow, readPlace } from "./sqlite-scrub.ts";
-import { SqliteView } from "./sqlite-view.ts";
-import { hasVolumes, insertVolume } from "./sqlite-volumes.ts";
+import { readDocuments, SqliteView } from "./sqlite-view.ts";
 
 /** A node's storage in its Durable Object. Holds nothing in memory but the end of the log. */
 export class SqliteStorage implements Storage {
@@ -243,4 +244,49 @@ export class SqliteStorage implements Storage {
 function isOneStatement({ hardState, quiesce, truncateFrom, snapshot, append }: Persist): boolean {
   const isOnlyAppend = hardState === null && quiesce === null && truncateFrom === null && snapshot === null;
   return isOnlyAppend && append.length === 1;
+}
+
+/** As `Storage.check`. */
+function checkRows(sql: Sql, after: Index, upTo: Index, bytesMax: number, countMax: number): Checked {
+  const from = toIndex(after + 1);
+  const last = toIndex(lastWithin(sql, from, upTo, bytesMax, countMax));
+  const damaged = Array.from(readRaw(sql, from, last))
+    .filter((row) => intactEntry(row) === null)
+    .map(([idx]) => toIndex(idx));
+  return { upTo: last, damaged: damaged.filter((index) => !emptyAgain(sql, index)) };
+}
+
+/**
+ * As `Storage.mend`. If the data is damaged, its checksum shows that the copy is of the same entry, and the other way round. A member
+ * that is further may have removed the records of a batch that can still be read here.
+ */
+function mendRow(sql: Sql, copy: Entry): boolean {
+  const { index, term, checksum, data } = copy;
+  const update = "UPDATE entries SET term = ?2, checksum = ?3, data = ?4 WHERE idx = ?1";
+  sql.exec(`${update} AND (checksum = ?3 OR data = ?4)`, index, term, checksum, data);
+  const isIntact = (): boolean =>
+    Array.from(readRaw(sql, index, index)).every((row) => intactEntry(row) !== null);
+  if (isIntact()) return true;
+  // The columns can show that it is the same batch, also if only one of the two members has dropped a replaced state from the row.
+  const plain = withoutState(copy);
+  const row = toLogRow(plain);
+  if (row?.kind !== PLAIN || hasLostRecords(plain)) return false;
+  sql.exec(
+    `${update} AND kind = '${PLAIN}' AND (log, start, count, bytes) = (?5, ?6, ?7, ?8)`,
+    ...[index, term, plain.checksum, plain.data, row.log, row.start, row.count, row.bytes],
+  );
+  return isIntact();
+}
+
+/** As `Storage.placeOf`. Decodes nothing, because that may be damaged too. */
+function readPlace(sql: Sql, index: Index): RowPlace | null {
+  const [row] = sql
+    .exec<{ name: string | null; end: number | null }>(
+      `SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name,
+              coalesce((SELECT until FROM volumes WHERE idx = it.idx), iif(count > 0, start + count, NULL)) AS end
+       FROM entries AS it WHERE idx = ?`,
+      index,
+    )
+    .toArray();
+  return row === undefined || row.name === null ? null : { name: row.name, end: row.end };
 }

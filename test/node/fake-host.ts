@@ -2,7 +2,7 @@ import type { ObjectStore } from "../../src/node/archive/object-store.ts";
 import type { Host } from "../../src/node/host.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { NodeId } from "../../src/raft/types.ts";
-import type { Ballast } from "../../src/storage/ballast.ts";
+import type { Ballast } from "../../src/storage/database.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { UnsyncedDatabase } from "../storage/unsynced-database.ts";

@@ -5,7 +5,7 @@ import { FanOut } from "../../src/node/fan-out.ts";
 import type { Replica } from "../../src/node/replica.ts";
 import type { TailPosition } from "../../src/node/subscriber.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { StorageError } from "../../src/storage/error.ts";
+import { StorageError } from "../../src/storage/contract.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { Listener, upTo } from "./follower.ts";
 import { Leader } from "./leader.ts";

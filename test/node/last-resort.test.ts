@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from "vitest";
 import type { Command } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { Ballast } from "../../src/storage/ballast.ts";
+import { Ballast } from "../../src/storage/database.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { begun } from "../storage/fixture.ts";

@@ -7,7 +7,7 @@ import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import type { Ballast } from "../../src/storage/ballast.ts";
+import type { Ballast } from "../../src/storage/database.ts";
 import type { Answer, PageQuery, QueryRequest, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { FakeHost } from "./fake-host.ts";

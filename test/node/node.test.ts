@@ -3,7 +3,7 @@ import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { StorageError } from "../../src/storage/error.ts";
+import { StorageError } from "../../src/storage/contract.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { between } from "../raft/harness/messages.ts";
 import { appendTo } from "../storage/fixture.ts";

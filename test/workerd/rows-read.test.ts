@@ -7,7 +7,7 @@ import { Node } from "../../src/node/node.ts";
 import { type NodeOptions, optionsFrom } from "../../src/node/options.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { Ballast } from "../../src/storage/ballast.ts";
+import { Ballast } from "../../src/storage/database.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
 import type { Answer, Query, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";

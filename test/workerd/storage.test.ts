@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { StorageError, type StorageFault } from "../../src/storage/error.ts";
+import { StorageError, type StorageFault } from "../../src/storage/contract.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
 import { account } from "../../src/strict/account.ts";
 import { type Access, strictStorage } from "../../src/strict/storage.ts";

@@ -3,9 +3,13 @@ import { type Span, seek } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq, type Volume } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
 import type { Entry, Index } from "../../raft/types.ts";
-import type { BatchRange, Storage } from "../../storage/contract.ts";
-import { StorageError } from "../../storage/error.ts";
-import { recordsFrom, takeWithin } from "../../storage/prefix.ts";
+import {
+  type BatchRange,
+  recordsFrom,
+  type Storage,
+  StorageError,
+  takeWithin,
+} from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
 import type { PlacedPart, Shelf } from "./shelf.ts";
 
