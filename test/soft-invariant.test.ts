@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { advanced, lowered, softInvariants } from "../src/soft-invariant.ts";
-import { Shares } from "../src/transport/shares.ts";
+import { Shares } from "../src/transport/pace.ts";
 import { Leader } from "./node/leader.ts";
 
 test("a count below zero, or a position that goes back, fails a test", () => {

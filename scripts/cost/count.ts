@@ -6,7 +6,7 @@ import type { Load } from "../../src/cli/cost/model.ts";
 import type { Work } from "../../src/cli/cost/prices.ts";
 import { Timberline } from "../../src/client/index.ts";
 import { withCluster } from "../../src/local/cluster.ts";
-import { ELECTION_TIMEOUT_MS } from "../../src/transport/timing.ts";
+import { ELECTION_TIMEOUT_MS } from "../../src/transport/time.ts";
 
 /** As in wrangler.toml. All else has the values of production in a local cluster too. */
 const vars = { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" };

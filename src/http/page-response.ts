@@ -1,4 +1,4 @@
-import { isEnd } from "../transport/page.ts";
+import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import { mediaTypes } from "./media-type.ts";
 import { recordsOf } from "./page.ts";

@@ -1,5 +1,5 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
-import { inTime } from "../transport/in-time.ts";
+import { inTime } from "../transport/time.ts";
 import { boundedText } from "./bounded-text.ts";
 import { Problem } from "./problem.ts";
 

@@ -1,4 +1,4 @@
-import type { Deletion } from "../transport/object.ts";
+import type { Deletion } from "../transport/calls.ts";
 
 const KEY = "deletion";
 

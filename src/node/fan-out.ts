@@ -1,8 +1,8 @@
 import type { LogId } from "../log/types.ts";
 import { type Index, toIndex } from "../raft/types.ts";
 import { advanced } from "../soft-invariant.ts";
+import { isEnd } from "../transport/answers.ts";
 import { costMs, type Pace, resultCostMs } from "../transport/pace.ts";
-import { isEnd } from "../transport/page.ts";
 import type { QueryResult } from "../transport/protocol.ts";
 import { PartsMissing } from "./archive/reading.ts";
 import type { Host } from "./host.ts";

@@ -1,4 +1,4 @@
-import type { Durations } from "../transport/measures.ts";
+import type { Durations } from "../transport/status.ts";
 
 /** From a read in memory to a request that waits for an election. Most lie where round trips between regions do. */
 const boundsMs: readonly number[] = [5, 10, 25, 50, 75, 100, 150, 200, 300, 500, 1_000, 2_500, 5_000, 10_000];

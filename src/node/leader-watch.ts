@@ -1,5 +1,5 @@
 import type { State } from "../raft/state.ts";
-import type { MemberMeasures } from "../transport/measures.ts";
+import type { MemberMeasures } from "../transport/status.ts";
 
 type Seen = Pick<MemberMeasures, "elections" | "leaderChanges" | "leaderlessMs">;
 type Leadership = Pick<State, "role" | "currentTerm" | "leader">;

@@ -1,7 +1,6 @@
 import type { Command } from "../log/types.ts";
-import { costMs } from "../transport/pace.ts";
+import { costMs, Shares } from "../transport/pace.ts";
 import type { FailureReason, Request } from "../transport/protocol.ts";
-import { Shares } from "../transport/shares.ts";
 import type { NodeOptions } from "./options.ts";
 
 /** The size of a waiting command beside its records, bytes. */

@@ -10,9 +10,8 @@ import {
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
-import type { MemberMeasures } from "../transport/measures.ts";
 import type { Answer, Members, Request } from "../transport/protocol.ts";
-import type { Status } from "../transport/status.ts";
+import type { MemberMeasures, Status } from "../transport/status.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import type { NodeOptions } from "./options.ts";

@@ -1,6 +1,6 @@
 import type { Options } from "../raft/types.ts";
 import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
-import { ELECTION_TIMEOUT_MS } from "../transport/timing.ts";
+import { ELECTION_TIMEOUT_MS } from "../transport/time.ts";
 import type { ArchiveOptions } from "./archive/archiver.ts";
 import type { WriterOptions } from "./writers.ts";
 

@@ -1,6 +1,6 @@
 import type { Quota } from "../log/documents.ts";
 import { lowered } from "../soft-invariant.ts";
-import { answerTo } from "../transport/answer-of.ts";
+import { answerTo } from "../transport/answers.ts";
 import type { Answer, CommandsRequest, Failure, OutcomeAnswer } from "../transport/protocol.ts";
 import { failure, type MemberParts } from "./request-context.ts";
 import { serveCommand } from "./serve-command.ts";

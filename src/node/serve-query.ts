@@ -1,6 +1,6 @@
 import { type Index, toIndex } from "../raft/types.ts";
+import { isEnd } from "../transport/answers.ts";
 import { costMs, resultCostMs } from "../transport/pace.ts";
-import { isEnd } from "../transport/page.ts";
 import type { Answer, Carried, Page, PageQuery, QueryRequest, Request } from "../transport/protocol.ts";
 import { PartsMissing } from "./archive/reading.ts";
 import {

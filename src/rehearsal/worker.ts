@@ -6,7 +6,7 @@ import { MAIN } from "../http/scope.ts";
 import { serveOwn } from "../own-client.ts";
 import type { NodeId } from "../raft/types.ts";
 import { places, type Region } from "../routing/regions.ts";
-import { abortNode, linkTo, pathOf, paths } from "../transport/object.ts";
+import { abortNode, linkTo, pathOf, paths } from "../transport/calls.ts";
 import usual, { TimberlineNode as UsualNode } from "../worker.ts";
 import { type ProbeOrder, perform, probedLog, trialPaths } from "./protocol.ts";
 

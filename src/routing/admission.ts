@@ -2,8 +2,8 @@ import type { Context } from "hono";
 import type { AppEnv, Caller } from "../http/env.ts";
 import { payers } from "../http/payer.ts";
 import { Problem } from "../http/problem.ts";
-import { byTimer } from "../transport/deadlines.ts";
 import { costMs, Pace, tenantShareOf } from "../transport/pace.ts";
+import { byTimer } from "../transport/time.ts";
 import { HeldBytes } from "./held-bytes.ts";
 import type { World } from "./world.ts";
 

@@ -2,7 +2,7 @@ import { Problem } from "../http/problem.ts";
 import { within } from "../http/within.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { NodeAddress } from "../transport/object.ts";
+import type { NodeAddress } from "../transport/calls.ts";
 import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";

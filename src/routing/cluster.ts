@@ -1,7 +1,7 @@
 import type { Env } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
-import type { NodeAddress } from "../transport/object.ts";
+import type { NodeAddress } from "../transport/calls.ts";
 import { isRegion } from "./regions.ts";
 
 /** The most nodes of a cluster. At its bootstrap their number is odd. */

@@ -1,7 +1,7 @@
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
+import type { Deletion } from "../transport/calls.ts";
 import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliverer.ts";
-import type { Deletion } from "../transport/object.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll } from "./bootstrap.ts";
 import type { Api } from "./context.ts";

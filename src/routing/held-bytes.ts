@@ -1,7 +1,7 @@
 import { BODY_TIMEOUT_MS } from "../http/body.ts";
 import { type Place, SMALL_BYTES } from "../http/payer.ts";
-import { Clock } from "../transport/monotonic-clock.ts";
-import { Shares } from "../transport/shares.ts";
+import { Shares } from "../transport/pace.ts";
+import { Clock } from "../transport/time.ts";
 
 /** The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are 24 MiB of JSON. */
 export const HELD_BYTES_MAX = 32 * 1_048_576;

@@ -1,4 +1,4 @@
-import type { NodeAddress } from "../transport/object.ts";
+import type { NodeAddress } from "../transport/calls.ts";
 import type { Failure } from "../transport/protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import type { SilentNodes } from "./silent-nodes.ts";

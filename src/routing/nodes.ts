@@ -1,7 +1,7 @@
 import type { Identity } from "../raft/configuration.ts";
 import type { Index } from "../raft/types.ts";
-import type { AnswerOf } from "../transport/answer-of.ts";
-import type { Deletion, NodeAddress } from "../transport/object.ts";
+import type { AnswerOf } from "../transport/answers.ts";
+import type { Deletion, NodeAddress } from "../transport/calls.ts";
 import type { Reply, Request } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
 

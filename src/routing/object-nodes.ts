@@ -7,7 +7,7 @@ import {
   prepareNode,
   startNode,
   tellDeletion,
-} from "../transport/object.ts";
+} from "../transport/calls.ts";
 import type { Nodes } from "./nodes.ts";
 
 /** Nodes that are Durable Objects of this account. */

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
-import { isEnd } from "../transport/page.ts";
+import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Api } from "./context.ts";

@@ -1,5 +1,5 @@
 import { toIndex } from "../raft/types.ts";
-import type { ResultOf } from "../transport/answer-of.ts";
+import type { ResultOf } from "../transport/answers.ts";
 import type { NoLog, Query, QueryAnswer, QueryRequest, QueryResult } from "../transport/protocol.ts";
 import { refusalProblem } from "./refusal.ts";
 import type { Visit } from "./visit.ts";

@@ -4,8 +4,8 @@ import type { OutcomeOf } from "../log/outcome.ts";
 import type { Command } from "../log/types.ts";
 import type { MembersChange } from "../raft/membership.ts";
 import type { Index, NodeId } from "../raft/types.ts";
-import type { AnswerOf, DoneAnswer, ResultOf } from "../transport/answer-of.ts";
-import type { NodeAddress } from "../transport/object.ts";
+import type { AnswerOf, DoneAnswer, ResultOf } from "../transport/answers.ts";
+import type { NodeAddress } from "../transport/calls.ts";
 import type {
   CommandRequest,
   CommandsRequest,

@@ -1,4 +1,4 @@
-import type { NodeAddress } from "../transport/object.ts";
+import type { NodeAddress } from "../transport/calls.ts";
 
 /** How long reads leave out a silent node, ms. Then one of them finds out whether it is back. */
 const silentMs = 10_000;

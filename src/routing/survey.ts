@@ -2,7 +2,7 @@ import { within } from "../http/within.ts";
 import { type Configuration, compareMarks, markOf, membersOf } from "../raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { AccountLimit } from "../transport/account-limit.ts";
-import type { NodeAddress } from "../transport/object.ts";
+import type { NodeAddress } from "../transport/calls.ts";
 import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import type { Cluster } from "./cluster.ts";

@@ -1,6 +1,6 @@
 import type { AppendCommand } from "../log/types.ts";
 import { queuedBytesOf } from "../node/load.ts";
-import type { AnswerOf } from "../transport/answer-of.ts";
+import type { AnswerOf } from "../transport/answers.ts";
 import type { CommandRequest } from "../transport/protocol.ts";
 import { type AskableNode, askInOrder } from "./ask.ts";
 

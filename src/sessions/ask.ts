@@ -1,5 +1,5 @@
 import type { Command } from "../log/types.ts";
-import type { AnswerOf } from "../transport/answer-of.ts";
+import type { AnswerOf } from "../transport/answers.ts";
 import type { Answer, CommandRequest, CommandsRequest, Failure, Request } from "../transport/protocol.ts";
 
 /** The node of a session, which serves its requests. */

@@ -1,7 +1,7 @@
 import { Problem } from "../http/problem.ts";
 import type { FanOut } from "../node/fan-out.ts";
 import type { TailPosition } from "../node/subscriber.ts";
-import type { Shares } from "../transport/shares.ts";
+import type { Shares } from "../transport/pace.ts";
 import { sessionLimits } from "./protocol.ts";
 import type { SavedTail } from "./state.ts";
 import { SessionTail, type TailGroup, type TailHome } from "./tail.ts";

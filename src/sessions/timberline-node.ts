@@ -4,7 +4,7 @@ import type { FanOutOptions } from "../node/fan-out.ts";
 import type { Host } from "../node/host.ts";
 import type { Node } from "../node/node.ts";
 import type { SocketFace } from "../node/socket-face.ts";
-import type { Deletion } from "../transport/object.ts";
+import type { Deletion } from "../transport/calls.ts";
 
 const tailOptions: FanOutOptions = {
   pageRecords: 1_000,

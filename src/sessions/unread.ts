@@ -1,6 +1,6 @@
 import type { Host } from "../node/host.ts";
 import { lowered } from "../soft-invariant.ts";
-import { Shares } from "../transport/shares.ts";
+import { Shares } from "../transport/pace.ts";
 
 /**
  * The unread bytes that a tenant may have at one node, if it is alone. Beyond `records` its tails wait. Answers can't wait, so

@@ -1,7 +1,7 @@
 import { Problem } from "../http/problem.ts";
 import type { LogId } from "../log/types.ts";
 import { lastsWithin } from "../routing/renewal.ts";
-import { isEnd } from "../transport/page.ts";
+import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 
 /** How long an event stream lasts, ms. Then its reader connects again, maybe to a nearer node (§10.2). */

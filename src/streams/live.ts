@@ -4,7 +4,7 @@ import { paidBody, paidPages } from "../http/paid-answer.ts";
 import type { PageReader } from "../routing/page-reader.ts";
 import { lastsWithin } from "../routing/renewal.ts";
 import type { World } from "../routing/world.ts";
-import { isEmpty, isEnd } from "../transport/page.ts";
+import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import { kindOf } from "./content-type.ts";
 import { nextCursor } from "./cursor.ts";

@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { isOpen } from "../http/env.ts";
-import { isEnd } from "../transport/page.ts";
+import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import { DEFAULT_TYPE } from "./content-type.ts";
 import { endHeaders } from "./headers.ts";

@@ -1,6 +1,6 @@
 import * as z from "../http/zod.ts";
 import { ByteWriter } from "../log/bytes.ts";
-import { isEmpty, isEnd } from "../transport/page.ts";
+import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import type { ContentKind } from "./content-type.ts";
 import { formatOffset, type Place } from "./offset.ts";

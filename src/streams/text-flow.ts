@@ -1,6 +1,6 @@
 import { recordsOf } from "../http/page.ts";
 import { concat } from "../log/bytes.ts";
-import { isEnd } from "../transport/page.ts";
+import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import type { Place } from "./offset.ts";
 

@@ -1,5 +1,5 @@
 import { entityTags } from "../http/entity-tags.ts";
-import { isEnd } from "../transport/page.ts";
+import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 
 /**

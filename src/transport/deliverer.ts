@@ -1,5 +1,5 @@
-import { inTime } from "./in-time.ts";
-import type { SubscriptionDelays } from "./measures.ts";
+import type { SubscriptionDelays } from "./status.ts";
+import { inTime } from "./time.ts";
 import { TransportError, toTransportError } from "./transport-error.ts";
 
 /** The paths of the object that delivers for a cluster's subscriptions. No route from outside leads to them. */

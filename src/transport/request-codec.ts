@@ -1,6 +1,6 @@
 import { CodecError, pack, toNatural, unpack } from "../log/packed.ts";
 import type { Index } from "../raft/types.ts";
-import { type AnswerOf, answerTo, isKnown } from "./answer-of.ts";
+import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
 import {
   type Answer,
   type Failure,

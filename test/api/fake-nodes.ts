@@ -18,8 +18,8 @@ import { type Index, toIndex } from "../../src/raft/types.ts";
 import type { AskOptions, Nodes } from "../../src/routing/nodes.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/state.ts";
 import type { Storage } from "../../src/storage/contract.ts";
-import { type AnswerOf, answerTo } from "../../src/transport/answer-of.ts";
-import type { Deletion, NodeAddress } from "../../src/transport/object.ts";
+import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
+import type { Deletion, NodeAddress } from "../../src/transport/calls.ts";
 import type {
   Answer,
   Failure,

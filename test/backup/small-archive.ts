@@ -9,7 +9,7 @@ import { resultOf } from "../../src/node/queries.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { toStoredBatch } from "../../src/storage/row.ts";
-import type { ResultOf } from "../../src/transport/answer-of.ts";
+import type { ResultOf } from "../../src/transport/answers.ts";
 import type { Query } from "../../src/transport/protocol.ts";
 import { command, lastIndex, persist } from "../storage/fixture.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { MemberMeasures } from "../../src/transport/measures.ts";
+import type { MemberMeasures } from "../../src/transport/status.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { append, create, Leader, page } from "./leader.ts";
 import { once, Trio } from "./trio.ts";

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { objectNodes } from "../../src/routing/object-nodes.ts";
-import * as shortBody from "../../src/transport/short-body.ts";
+import * as shortBody from "../../src/transport/calls.ts";
 import { Harness, problem } from "../api/harness.ts";
 
 const free = (what: string) => `Exceeded allowed ${what} in Durable Objects free tier.`;

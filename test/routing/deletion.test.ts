@@ -9,7 +9,7 @@ import { createApi } from "../../src/routing/context.ts";
 import { deleteCluster, truthOf, undeleteCluster } from "../../src/routing/deletion.ts";
 import { unlisted } from "../../src/routing/directory.ts";
 import type { Call } from "../../src/routing/world.ts";
-import type { Deletion } from "../../src/transport/object.ts";
+import type { Deletion } from "../../src/transport/calls.ts";
 import { FakeNodes } from "../api/fake-nodes.ts";
 
 const stub = { fetch: async () => new Response(null, { status: 204 }) };

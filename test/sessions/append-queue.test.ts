@@ -3,7 +3,7 @@ import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { AppendQueue } from "../../src/sessions/append-queue.ts";
 import type { AskableNode } from "../../src/sessions/ask.ts";
-import { type AnswerOf, answerTo } from "../../src/transport/answer-of.ts";
+import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
 import type {
   Answer,
   CommandsRequest,

@@ -7,9 +7,9 @@ import { serverMessage } from "../../src/sessions/output.ts";
 import { Session, type SessionNode, type Wire } from "../../src/sessions/session.ts";
 import { readerOf, type SessionState } from "../../src/sessions/state.ts";
 import { Unread } from "../../src/sessions/unread.ts";
-import { type AnswerOf, answerTo } from "../../src/transport/answer-of.ts";
+import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
+import { Shares } from "../../src/transport/pace.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { Shares } from "../../src/transport/shares.ts";
 import { Leader } from "../node/leader.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: tests look into whatever was said

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { attendedMs, unattendedEveryMs, watchMs } from "../../src/page/paces.ts";
 import { type Billed, freeDay, type Usage } from "../../src/strict/rules.ts";
-import { ELECTION_TIMEOUT_MS } from "../../src/transport/timing.ts";
+import { ELECTION_TIMEOUT_MS } from "../../src/transport/time.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
 const cluster = useCluster({ strict: { plan: "free" }, vars: { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" } });

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Clock } from "../../src/transport/monotonic-clock.ts";
+import { Clock } from "../../src/transport/time.ts";
 
 function clockAt(start: number) {
   const wall = { now: start };

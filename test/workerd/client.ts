@@ -1,7 +1,7 @@
 import { everything } from "../../src/http/auth.ts";
 import type { TailPosition } from "../../src/node/subscriber.ts";
 import { encodeOpening, type SocketOpening } from "../../src/sessions/state.ts";
-import { openSocket } from "../../src/transport/object.ts";
+import { openSocket } from "../../src/transport/calls.ts";
 import { Conversation } from "../sockets/conversation.ts";
 import type { TestCluster } from "./cluster.ts";
 

@@ -15,7 +15,7 @@ import {
   prepareNode,
   startNode,
   tellDeletion,
-} from "../../src/transport/object.ts";
+} from "../../src/transport/calls.ts";
 import type { Answer, Page, Request } from "../../src/transport/protocol.ts";
 import type { Status } from "../../src/transport/status.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";

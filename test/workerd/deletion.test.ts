@@ -1,6 +1,6 @@
 import { env, exports } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
-import { nodeStatus } from "../../src/transport/object.ts";
+import { nodeStatus } from "../../src/transport/calls.ts";
 import worker from "../../src/worker.ts";
 
 const patience = { timeout: 30_000, interval: 100 };

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
 import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { askNode, linkTo, type NodeLink } from "../../src/transport/object.ts";
+import { askNode, linkTo, type NodeLink } from "../../src/transport/calls.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
 import { TestCluster } from "./cluster.ts";
 

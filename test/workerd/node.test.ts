@@ -3,7 +3,7 @@ import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/log/records.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { abortNode, prepareNode } from "../../src/transport/object.ts";
+import { abortNode, prepareNode } from "../../src/transport/calls.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";

@@ -7,7 +7,7 @@ import { Node } from "../../src/node/node.ts";
 import type { TailPosition } from "../../src/node/subscriber.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { encodeOpening } from "../../src/sessions/state.ts";
-import { abortNode, openSocket } from "../../src/transport/object.ts";
+import { abortNode, openSocket } from "../../src/transport/calls.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
 

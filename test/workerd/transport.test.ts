@@ -3,14 +3,14 @@ import { describe, expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
 import { Bill } from "../../src/node/bill.ts";
 import { ObjectHost, type ObjectParts } from "../../src/node/object-host.ts";
-import { encodeMessages } from "../../src/transport/message-codec.ts";
 import {
   abortNode,
   askNode,
   linkTo as linkOf,
   type NodeLink,
   sendMessages,
-} from "../../src/transport/object.ts";
+} from "../../src/transport/calls.ts";
+import { encodeMessages } from "../../src/transport/message-codec.ts";
 import type { Request as NodeRequest } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { appendOf, TestCluster } from "./cluster.ts";

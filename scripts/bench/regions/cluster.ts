@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { startCluster } from "../../../src/local/cluster.ts";
 import { crashLeader } from "../../../src/local/leadership.ts";
 import { untilServed } from "../../../src/local/requests.ts";
-import { ELECTION_TIMEOUT_MS } from "../../../src/transport/timing.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../src/transport/time.ts";
 import { LOG, recordsPath, untilAsleep } from "../cluster.ts";
 import { withDirectory } from "../directory.ts";
 import { RECORD } from "../works.ts";

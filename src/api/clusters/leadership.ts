@@ -11,7 +11,7 @@ import { nodeNotFound } from "../../routing/refusal.ts";
 import { statusOf } from "../../routing/survey.ts";
 import { visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
-import { ELECTION_TIMEOUT_MS } from "../../transport/timing.ts";
+import { ELECTION_TIMEOUT_MS } from "../../transport/time.ts";
 
 /** Between two checks whether the member leads, ms. */
 const pollMs = 50;

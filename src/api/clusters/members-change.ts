@@ -7,7 +7,7 @@ import type { Api } from "../../routing/context.ts";
 import type { Nodes } from "../../routing/nodes.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import type { Call } from "../../routing/world.ts";
-import type { NodeAddress } from "../../transport/object.ts";
+import type { NodeAddress } from "../../transport/calls.ts";
 import type { MembersAnswer, MembersRefused } from "../../transport/protocol.ts";
 import { configurationOf } from "./configuration-output.ts";
 

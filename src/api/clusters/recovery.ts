@@ -14,7 +14,7 @@ import { nodeNotFound } from "../../routing/refusal.ts";
 import { survey } from "../../routing/survey.ts";
 import { visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
-import type { NodeAddress } from "../../transport/object.ts";
+import type { NodeAddress } from "../../transport/calls.ts";
 import type { Failure, RecoverRefused } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 

@@ -7,8 +7,8 @@ import type { Api } from "../../routing/context.ts";
 import { membersFound, type Survey, survey } from "../../routing/survey.ts";
 import type { Call } from "../../routing/world.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
+import type { NodeAddress } from "../../transport/calls.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
-import type { NodeAddress } from "../../transport/object.ts";
 import type { HandOver, LoadStatus, Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 

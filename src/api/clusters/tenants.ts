@@ -17,7 +17,7 @@ import { ask, newest } from "../../routing/query.ts";
 import { type Holdings, holdingsOf, subscriptionsWithin } from "../../routing/tenants.ts";
 import { type Visit, visit } from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
-import type { TenantMeasures } from "../../transport/measures.ts";
+import type { TenantMeasures } from "../../transport/status.ts";
 import { surveyCluster } from "./status.ts";
 
 const path = "/v1/clusters/{cluster}/tenants";

@@ -14,7 +14,7 @@ import { openSocket, protocolOf } from "../../sessions/open-socket.ts";
 import { TAIL_CREDIT } from "../../sessions/protocol.ts";
 import type { Face } from "../../sessions/state.ts";
 import { positionAt } from "../../sessions/tail-opening.ts";
-import { isEmpty, isEnd } from "../../transport/page.ts";
+import { isEmpty, isEnd } from "../../transport/answers.ts";
 import type { PageStart } from "../../transport/protocol.ts";
 import { type Beat, eventStream, SILENCE_MS } from "./event-relay.ts";
 

@@ -1,4 +1,4 @@
-import type { Counts, Durations } from "../../transport/measures.ts";
+import type { Counts, Durations } from "../../transport/status.ts";
 
 /** The text-based format of Prometheus, version 0.0.4. */
 export const expositionType = "text/plain; version=0.0.4; charset=utf-8";

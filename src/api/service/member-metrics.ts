@@ -1,4 +1,4 @@
-import type { Measures, TenantMeasures } from "../../transport/measures.ts";
+import type { Measures, TenantMeasures } from "../../transport/status.ts";
 import type { Member } from "../clusters/status.ts";
 import { countSamples, durationSamples, type Metric, type Sample } from "./exposition.ts";
 

@@ -1,4 +1,4 @@
-import type { SubscriptionDelays } from "../../transport/measures.ts";
+import type { SubscriptionDelays } from "../../transport/status.ts";
 import { countSamples, type Metric } from "./exposition.ts";
 
 const metricsOf = (state: keyof SubscriptionDelays, whose: string): readonly Metric<SubscriptionDelays>[] => [

@@ -4,7 +4,7 @@ import type { Api } from "../../routing/context.ts";
 import { ask, newest } from "../../routing/query.ts";
 import type { Visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
-import type { ResultOf } from "../../transport/answer-of.ts";
+import type { ResultOf } from "../../transport/answers.ts";
 import type { Carried, Query } from "../../transport/protocol.ts";
 
 /** One cluster, for its subscriptions. Both methods throw the problems of `Router`. */

@@ -1,4 +1,4 @@
-import type { SubscriptionDelays } from "../../transport/measures.ts";
+import type { SubscriptionDelays } from "../../transport/status.ts";
 import { isStopped } from "./backoff.ts";
 import type { Subscription } from "./state.ts";
 

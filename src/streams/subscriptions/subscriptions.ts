@@ -1,6 +1,6 @@
 import { Problem } from "../../http/problem.ts";
-import { byTimer } from "../../transport/deadlines.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
+import { byTimer } from "../../transport/time.ts";
 import type { Backing } from "./backing.ts";
 import { Changes } from "./changes.ts";
 import { Checked } from "./checked.ts";

@@ -1,6 +1,6 @@
 import { boundedText } from "../../http/bounded-text.ts";
 import type * as z from "../../http/zod.ts";
-import { inTime } from "../../transport/in-time.ts";
+import { inTime } from "../../transport/time.ts";
 import type { SigningKey } from "./keys.ts";
 import { signature } from "./keys.ts";
 import type { notificationOutput } from "./output.ts";

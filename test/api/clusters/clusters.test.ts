@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { newestFormat } from "../../../src/raft/format.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import { ELECTION_TIMEOUT_MS } from "../../../src/transport/timing.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../src/transport/time.ts";
 import { withDeliverers } from "../../streams/subscriptions/deliverers.ts";
 import { Harness, problem } from "../harness.ts";
 

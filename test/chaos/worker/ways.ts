@@ -1,4 +1,4 @@
-import { pathOf, paths } from "../../../src/transport/object.ts";
+import { pathOf, paths } from "../../../src/transport/calls.ts";
 import type { Network, Troubles, Way } from "./network.ts";
 
 /** The numbers that nodes of `main` may have: each replacement takes one. */

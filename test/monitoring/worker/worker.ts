@@ -1,6 +1,6 @@
 import type { Env } from "../../../src/http/env.ts";
 import { TimberlineNode } from "../../../src/sessions/timberline-node.ts";
-import { paths } from "../../../src/transport/object.ts";
+import { paths } from "../../../src/transport/calls.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 

@@ -8,7 +8,7 @@ import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import { createEntry } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import type { Backing } from "../../../src/streams/subscriptions/backing.ts";
-import type { ResultOf } from "../../../src/transport/answer-of.ts";
+import type { ResultOf } from "../../../src/transport/answers.ts";
 import type { Query } from "../../../src/transport/protocol.ts";
 import { lastIndex as lastIndexOf, persist } from "../../storage/fixture.ts";
 import { memoryStorage } from "../../storage/node-database.ts";

@@ -1,16 +1,15 @@
+/// <reference lib="esnext.typedarrays" />
+
 import { isRefused } from "../log/outcome.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { AnswerOf } from "./answer-of.ts";
-import { Clocks } from "./clocks.ts";
-import type { After } from "./deadlines.ts";
-import { inTime } from "./in-time.ts";
+import type { AnswerOf } from "./answers.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import type { Answer, Failure, FailureReason, Reply, Request } from "./protocol.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
-import { bodyInHeaders, inHeaders } from "./short-body.ts";
 import type { Status } from "./status.ts";
+import { type After, Clocks, inTime } from "./time.ts";
 import { TransportError, toTransportError } from "./transport-error.ts";
 
 /** How long an answer may take beyond the time that the node has for it, ms. */
@@ -271,3 +270,19 @@ export function pathOf({ url }: globalThis.Request): string {
 }
 
 const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes)) as T;
+
+/** A body of up to this many bytes travels in a header: a stream, each way, costs more than all else about a call. */
+const bytesMax = 2_048;
+
+const header = "Short-Body";
+
+/** The headers that carry a body; null if it is too long for them. */
+export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | null {
+  return body.length > bytesMax ? null : { [header]: body.toBase64() };
+}
+
+/** The body in a message's headers; null if it has none there. */
+export function bodyInHeaders({ headers }: { readonly headers: Headers }): Uint8Array | null {
+  const text = headers.get(header);
+  return text === null ? null : Uint8Array.fromBase64(text);
+}

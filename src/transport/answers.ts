@@ -8,6 +8,7 @@ import type {
   Failure,
   OutcomeAnswer,
   OutcomesAnswer,
+  Page,
   Query,
   QueryAnswer,
   QueryRequest,
@@ -97,4 +98,14 @@ function isOutcome(command: Command | undefined, { outcome }: OutcomeAnswer): bo
 
 function isOneOf(kinds: readonly string[], kind: string): boolean {
   return kinds.includes(kind);
+}
+
+/** Whether a page has no records. */
+export function isEmpty({ from, next }: Page): boolean {
+  return next <= from;
+}
+
+/** Whether the page reaches the end of a closed log, so that nothing will ever follow it. */
+export function isEnd({ next, tail, state }: Page): boolean {
+  return state.closed && next >= tail;
 }

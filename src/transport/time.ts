@@ -1,0 +1,152 @@
+/** Calls `run` after `ms`, unless the returned function is called before. */
+export type After = (ms: number, run: () => void) => () => void;
+
+/** With a timer of its own. */
+export const byTimer: After = (ms, run) => {
+  const timer = setTimeout(run, ms);
+  return () => clearTimeout(timer);
+};
+
+interface Deadline {
+  readonly at: number;
+  readonly run: () => void;
+}
+
+/**
+ * Many deadlines with one timer, because most are given up long before they are reached, and a timer of its own for each
+ * would cost more than all else about it. The timer may outlast them, but never by more than `lingerMs`: it keeps an
+ * idle object awake.
+ */
+export class Deadlines {
+  readonly #now: () => number;
+  readonly #lingerMs: number;
+  readonly #pending = new Set<Deadline>();
+  #stopTimer = (): void => {};
+  /** When the timer rings. */
+  #ringsAt = Number.POSITIVE_INFINITY;
+
+  /** `now` is in ms, and never goes back. */
+  constructor(now: () => number, lingerMs: number) {
+    this.#now = now;
+    this.#lingerMs = lingerMs;
+  }
+
+  readonly after: After = (ms, run) => {
+    const deadline = { at: this.#now() + ms, run };
+    this.#pending.add(deadline);
+    this.#arm(deadline.at);
+    return () => {
+      this.#pending.delete(deadline);
+    };
+  };
+
+  #arm(at: number): void {
+    if (at >= this.#ringsAt) return;
+    this.#stopTimer();
+    const now = this.#now();
+    this.#ringsAt = Math.min(at, now + this.#lingerMs);
+    this.#stopTimer = byTimer(this.#ringsAt - now, () => this.#ring());
+  }
+
+  #ring(): void {
+    this.#ringsAt = Number.POSITIVE_INFINITY;
+    const now = this.#now();
+    let next = Number.POSITIVE_INFINITY;
+    for (const deadline of this.#pending) {
+      if (deadline.at > now) {
+        next = Math.min(next, deadline.at);
+      } else {
+        this.#pending.delete(deadline);
+        deadline.run();
+      }
+    }
+    this.#arm(next);
+  }
+}
+
+/**
+ * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
+ * `AbortSignal.timeout` would not do: its timer outlives the answer, and keeps an idle object awake.
+ */
+export async function inTime<T>(
+  timeoutMs: number,
+  use: (signal: AbortSignal) => Promise<T>,
+  after: After = byTimer,
+): Promise<T> {
+  const controller = new AbortController();
+  const giveUp = after(timeoutMs, () => controller.abort());
+  try {
+    return await use(controller.signal);
+  } finally {
+    giveUp();
+  }
+}
+
+/** Time for consensus and for shares. It follows the wall clock, but does not go back if that is set back. */
+export class Clock {
+  readonly #wallNow: () => number;
+  #lastWall: number;
+  #elapsed = 0;
+
+  constructor(wallNow: () => number) {
+    this.#wallNow = wallNow;
+    this.#lastWall = wallNow();
+  }
+
+  /** Milliseconds since this clock began. Never goes back. */
+  now(): number {
+    const wall = this.#wallNow();
+    this.#elapsed += Math.max(0, wall - this.#lastWall);
+    this.#lastWall = wall;
+    return this.#elapsed;
+  }
+
+  /** The wall clock's reading at `time` of this clock, ms since the epoch. */
+  toWall(time: number): number {
+    return this.#lastWall + (time - this.#elapsed);
+  }
+}
+
+/** The election timeout of the nodes, ms, if the variable names none. The Worker waits by it too. */
+export const ELECTION_TIMEOUT_MS = "2000";
+
+/** What one call tells of its node's clock, ms since the epoch. */
+export interface Exchange {
+  /** On our clock. */
+  readonly sentAt: number;
+  readonly answeredAt: number;
+  /** When the call came to the node, on the node's clock. */
+  readonly arrivedAt: number;
+}
+
+/** A slower call tells too little, ms: it may have been on its way all that time. */
+const quickMs = 1_000;
+
+/**
+ * The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours, and may jump.
+ */
+export class Clocks {
+  /** How much the clock of a node is ahead of ours, at most, ms. */
+  readonly #aheadMs = new Map<string, number>();
+
+  /**
+   * What a node's clock showed at the moment `at` on ours, or a little more: at most the time that the fastest call takes to get
+   * there. Null: not known.
+   */
+  there(node: string, at: number): number | null {
+    const aheadMs = this.#aheadMs.get(node);
+    return aheadMs === undefined ? null : at + aheadMs;
+  }
+
+  /** Learns from a call. False if the node's clock was not known before, or has jumped since. */
+  heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange): boolean {
+    const knownMs = this.#aheadMs.get(node);
+    // Clocks show whole milliseconds.
+    const aheadMs = arrivedAt - sentAt + 1;
+    const isRight = knownMs !== undefined && arrivedAt <= answeredAt + knownMs;
+    if (isRight) this.#aheadMs.set(node, Math.min(knownMs, aheadMs));
+    else if (answeredAt - sentAt <= quickMs) this.#aheadMs.set(node, aheadMs);
+    else this.#aheadMs.delete(node);
+    return isRight;
+  }
+}
