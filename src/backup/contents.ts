@@ -3,6 +3,7 @@ import { batchOf } from "../log/entry-codec.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import {
   type DocumentEntry,
+  type Fork,
   type LogEntry,
   type LogId,
   type LogState,
@@ -10,10 +11,8 @@ import {
   type Seq,
   toSeq,
 } from "../log/types.ts";
-import { BackupError } from "./backup-error.ts";
-import { type LogRow, logRowsOf } from "./log-rows.ts";
 import { isLate, type Moment } from "./moment.ts";
-import type { End, Head, Part } from "./parts.ts";
+import { BackupError, type End, type Head, type LogRow, logRowsOf, type Part } from "./parts.ts";
 
 /** A log as a backup has it. */
 export interface FoundLog {
@@ -37,7 +36,7 @@ export interface FoundLog {
 }
 
 /** Records of a log, `until` exclusive. */
-export interface Span {
+interface Span {
   readonly from: number;
   readonly until: number;
 }
@@ -172,4 +171,75 @@ class Life {
     const rest = { sealedBy: this.#sealedBy, consumers: this.#consumers, archived: this.#archived };
     return { id, name, state, tail, timestamp: this.#timestamp, ...facts, ...rest };
   }
+}
+
+/** A log to bring back. */
+export interface Target {
+  readonly log: FoundLog;
+  /** Its name from now on. */
+  readonly name: string;
+  readonly state: LogState;
+  /** Its records that come from the archive, also those of other logs that are copied. */
+  readonly archived: readonly Span[];
+}
+
+/** The records of one life that a target gets, `until` exclusive. */
+export interface Source {
+  readonly target: Target;
+  readonly from: number;
+  readonly until: number;
+  /** Another log has appended them, so the target does not know their producers. */
+  readonly isInherited: boolean;
+}
+
+/** What is brought back, and from where: by the life that has the records. */
+export interface Selection {
+  readonly targets: readonly Target[];
+  readonly sources: ReadonlyMap<LogId, Source>;
+}
+
+const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: false };
+
+/** All logs. A fork stays one, as long as its source is there. */
+export function allLogs({ logs }: Contents): Selection {
+  const present = new Set(logs.map(({ id }) => id));
+  const targets = logs.map((log) => {
+    const { fork } = log.state;
+    const state = { ...log.state, fork: fork !== null && present.has(fork.source) ? fork : null };
+    return { log, name: log.name, state, archived: log.archived };
+  });
+  return { targets, sources: new Map(targets.map((target) => [target.log.id, { target, ...everything }])) };
+}
+
+/** One log under another name. A fork gets copies of its source's records. Null: there is no such log. */
+export function oneLog({ logs }: Contents, from: string, name: string): Selection | null {
+  const log = logs.find((found) => found.name === from && !found.deleted);
+  if (log === undefined) return null;
+  const { fork, earliest, start } = log.state;
+  const state = { ...log.state, fork: null, start: fork !== null && earliest < start ? earliest : start };
+  const archived = [...archivedBefore(fork, logs), ...log.archived];
+  const target = { log, name, state, archived };
+  return {
+    targets: [target],
+    sources: new Map([...inherited(target, fork), [log.id, { target, ...everything }]]),
+  };
+}
+
+/** The archived records that a fork shares with its sources. */
+function archivedBefore(fork: Fork | null, logs: readonly FoundLog[]): readonly Span[] {
+  const lineage = fork?.lineage ?? [];
+  return lineage.flatMap(({ log: id, until }) => {
+    const archived = logs.find((log) => log.id === id)?.archived ?? [];
+    return archived
+      .filter(({ from }) => from < until)
+      .map((span) => ({ from: span.from, until: Math.min(span.until, until) }));
+  });
+}
+
+function inherited(target: Target, fork: Fork | null): readonly (readonly [LogId, Source])[] {
+  const lineage = fork?.lineage ?? [];
+  return lineage.map(({ log, until }, at) => {
+    const from = Math.max(target.state.start, lineage[at - 1]?.until ?? 0);
+    return [log, { target, from, until, isInherited: true }] as const;
+  });
 }

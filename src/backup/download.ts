@@ -2,9 +2,7 @@ import type { Connection } from "../client/connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "../client/errors.ts";
 import { failureIn, unreachable } from "../client/failure.ts";
 import { backoffMs, pause } from "../client/pause.ts";
-import { BackupError } from "./backup-error.ts";
-import { framesOf } from "./frames.ts";
-import { decodePart, type End, type Head, isSameBackup, type Part } from "./parts.ts";
+import { BackupError, decodePart, type End, framesOf, type Head, isSameBackup, type Part } from "./parts.ts";
 
 /** An answer that is silent for this long was cut off, ms. */
 const silenceMs = 30_000;

@@ -1,10 +1,111 @@
+import crc32c from "crc-32/crc32c.js";
+import { decodeLogEntry } from "../log/entry-codec.ts";
 import { CodecError, pack, toList, toNatural, toText, unpack } from "../log/packed.ts";
 import { SLOTS } from "../log/slot.ts";
+import type { LogEntry, LogId } from "../log/types.ts";
 import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { fromEntry, toEntry } from "../transport/message-codec.ts";
-import { BackupError } from "./backup-error.ts";
-import { frame, framesOf } from "./frames.ts";
+
+/** Bytes that have come in pieces. Each is copied once. */
+export class Pieces {
+  #pieces: Uint8Array[] = [];
+  length = 0;
+
+  push(piece: Uint8Array): void {
+    this.#pieces.push(piece);
+    this.length += piece.length;
+  }
+
+  /** The next `size` bytes; null, and nothing is taken, if there are fewer. */
+  take(size: number): Uint8Array | null {
+    if (this.length < size) return null;
+    const taken = new Uint8Array(size);
+    let filled = 0;
+    while (filled < size) {
+      const [first] = this.#pieces;
+      if (first === undefined) break;
+      const part = first.subarray(0, size - filled);
+      taken.set(part, filled);
+      filled += part.length;
+      if (part.length === first.length) this.#pieces.shift();
+      else this.#pieces[0] = first.subarray(part.length);
+    }
+    this.length -= size;
+    return taken;
+  }
+}
+
+/**
+ * `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it is no backup. `newer`: a
+ * later version wrote it. `other`: it goes on with another backup.
+ */
+type Fault = "cut" | "damaged" | "foreign" | "newer" | "other";
+
+/** A backup can't be brought or read to its end. */
+export class BackupError extends Error {
+  override readonly name = "BackupError";
+  readonly fault: Fault;
+
+  constructor(fault: Fault, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.fault = fault;
+  }
+}
+
+/** The payload's length and a checksum, 4 bytes each, big-endian. */
+const headBytes = 8;
+
+/** More than any part has, so that a damaged length is not waited for. */
+const payloadBytesMax = 8 * 1_048_576;
+
+/** CRC-32C over the length and the payload. */
+function checksumOf(length: Uint8Array, payload: Uint8Array): number {
+  return crc32c.buf(payload, crc32c.buf(length)) >>> 0;
+}
+
+/** A payload with what `framesOf` checks it by. */
+export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(headBytes + payload.length);
+  const head = new DataView(bytes.buffer);
+  head.setUint32(0, payload.length);
+  head.setUint32(4, checksumOf(bytes.subarray(0, 4), payload));
+  bytes.set(payload, headBytes);
+  return bytes;
+}
+
+/** The payloads of frames, however they were cut into chunks. Throws `BackupError`. */
+export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const pieces = new Pieces();
+  /** Of the frame whose payload is still to come. */
+  let head: Uint8Array | null = null;
+  for await (const chunk of chunks) {
+    pieces.push(chunk);
+    for (;;) {
+      head ??= pieces.take(headBytes);
+      const payload = head && pieces.take(lengthIn(head));
+      if (head === null || payload === null) break;
+      if (checksumOf(head.subarray(0, 4), payload) !== numberAt(head, 4)) throw damaged();
+      yield payload;
+      head = null;
+    }
+  }
+  if (head !== null || pieces.length > 0) throw new BackupError("cut", "It was cut off in the middle.");
+}
+
+function lengthIn(head: Uint8Array): number {
+  const length = numberAt(head, 0);
+  if (length > payloadBytesMax) throw damaged();
+  return length;
+}
+
+function numberAt(bytes: Uint8Array, at: number): number {
+  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(at);
+}
+
+function damaged(): BackupError {
+  return new BackupError("damaged", "It is damaged, or no backup: a checksum does not match.");
+}
 
 /** The version of the file's form. Raise it when an older reader can't read the file any more. */
 const backupVersion = 1;
@@ -171,4 +272,29 @@ function toEnd([index, at, fromSlot, untilSlot]: readonly unknown[]): End {
       "It has several Raft groups: use the version of Timberline that wrote it.",
     );
   return { kind: "end", index: toIndex(toNatural(index)), at: toNatural(at) };
+}
+
+/** A row that belongs to a log. */
+export interface LogRow {
+  readonly index: Index;
+  readonly log: LogId;
+  readonly entry: LogEntry;
+}
+
+/** The rows of a part that belong to logs. Throws `BackupError`. */
+export function logRowsOf(part: Part): readonly LogRow[] {
+  if (part.kind !== "rows" && part.kind !== "archived") return [];
+  return part.entries.filter(({ kind }) => kind === "command").map(toLogRow);
+}
+
+function toLogRow({ index, data }: Entry): LogRow {
+  try {
+    const entry = decodeLogEntry(data);
+    return { index, log: entry.kind === "create" ? index : entry.log, entry };
+  } catch (cause) {
+    if (!(cause instanceof CodecError)) throw cause;
+    throw new BackupError("newer", "It has entries of a newer version of Timberline: use that one.", {
+      cause,
+    });
+  }
 }

@@ -12,11 +12,9 @@ import {
   type Seq,
   toSeq,
 } from "../log/types.ts";
-import { BackupError } from "./backup-error.ts";
-import { type LogRow, logRowsOf } from "./log-rows.ts";
+import type { Selection, Source, Target } from "./contents.ts";
 import { isLate, type Moment } from "./moment.ts";
-import type { Part } from "./parts.ts";
-import type { Selection, Source, Target } from "./selection.ts";
+import { BackupError, type LogRow, logRowsOf, type Part } from "./parts.ts";
 
 export interface ReplayOptions {
   /** As in `Restored`. */

@@ -1,7 +1,5 @@
 import type { Destination } from "../backup/download.ts";
-import { frame } from "../backup/frames.ts";
-import type { Head, Part } from "../backup/parts.ts";
-import { Pieces } from "../backup/pieces.ts";
+import { frame, type Head, type Part, Pieces } from "../backup/parts.ts";
 
 /** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
 const pieceBytes = 8_388_608;

@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
-import { frame } from "../../src/backup/frames.ts";
-import { encodePart, type Part, partsOf } from "../../src/backup/parts.ts";
+import { encodePart, frame, type Part, partsOf } from "../../src/backup/parts.ts";
 import { pack } from "../../src/log/packed.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";

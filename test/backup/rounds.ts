@@ -1,10 +1,9 @@
 import { BackupSource } from "../../src/api/clusters/backup-source.ts";
 import { restoreCommands } from "../../src/api/clusters/restore-input.ts";
-import { type Contents, contentsOf } from "../../src/backup/contents.ts";
+import { allLogs, type Contents, contentsOf, type Selection } from "../../src/backup/contents.ts";
 import { type Moment, theEnd } from "../../src/backup/moment.ts";
 import { partsOf } from "../../src/backup/parts.ts";
 import { type ReplayOptions, stepsOf } from "../../src/backup/replay.ts";
-import { allLogs, type Selection } from "../../src/backup/selection.ts";
 import { decide } from "../../src/log/decide.ts";
 import { pack } from "../../src/log/packed.ts";
 import type { RestoreCommand } from "../../src/log/types.ts";

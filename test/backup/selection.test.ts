@@ -1,8 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { Contents } from "../../src/backup/contents.ts";
+import { type Contents, oneLog, type Selection } from "../../src/backup/contents.ts";
 import { theEnd } from "../../src/backup/moment.ts";
 import type { ReplayOptions } from "../../src/backup/replay.ts";
-import { oneLog, type Selection } from "../../src/backup/selection.ts";
 import { consumerKey, decodeConsumer } from "../../src/log/documents.ts";
 import { decodeRecords } from "../../src/log/records.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";

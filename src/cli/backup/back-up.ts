@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { rename, rm, stat } from "node:fs/promises";
 import type { Command } from "commander";
-import { BackupError } from "../../backup/backup-error.ts";
 import { download } from "../../backup/download.ts";
+import { BackupError } from "../../backup/parts.ts";
 import { TimberlineError } from "../../client/errors.ts";
 import { Timberline } from "../../client/timberline.ts";
 import { takeFileLock } from "../../local/file-lock.ts";

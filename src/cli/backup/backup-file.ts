@@ -1,9 +1,15 @@
 import { createReadStream } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { BackupError } from "../../backup/backup-error.ts";
 import type { Destination } from "../../backup/download.ts";
-import { frame, framesOf } from "../../backup/frames.ts";
-import { decodePart, type Head, isSameBackup, type Part } from "../../backup/parts.ts";
+import {
+  BackupError,
+  decodePart,
+  frame,
+  framesOf,
+  type Head,
+  isSameBackup,
+  type Part,
+} from "../../backup/parts.ts";
 import { Failure } from "../failure.ts";
 import type { Ends } from "./parts-in.ts";
 

@@ -1,6 +1,5 @@
 import { createReadStream } from "node:fs";
-import { BackupError } from "../../backup/backup-error.ts";
-import { type End, type Head, isSameBackup, type Part, partsOf } from "../../backup/parts.ts";
+import { BackupError, type End, type Head, isSameBackup, type Part, partsOf } from "../../backup/parts.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { Failure } from "../failure.ts";
 

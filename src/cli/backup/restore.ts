@@ -1,9 +1,8 @@
 import type { Command } from "commander";
-import { type Contents, contentsOf } from "../../backup/contents.ts";
+import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../backup/contents.ts";
 import { type Moment, theEnd } from "../../backup/moment.ts";
 import type { End } from "../../backup/parts.ts";
 import { stepsOf } from "../../backup/replay.ts";
-import { allLogs, oneLog, type Selection } from "../../backup/selection.ts";
 import { isIncomplete } from "../../log/state.ts";
 import { count, time } from "../../wording/numbers.ts";
 import { connect } from "../connect.ts";
