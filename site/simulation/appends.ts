@@ -20,7 +20,7 @@ interface AppendContext {
   readonly now: number;
 }
 
-/** Serves a client's append. Like `src/node/serve-command.ts`, it answers only once that is true. */
+/** Serves a client's append. Like `src/node/requests/serve-command.ts`, it answers only once that is true. */
 export function serveAppend(
   { raft, log, waiting, now }: AppendContext,
   { text, producer }: AppendRequest,

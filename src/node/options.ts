@@ -2,7 +2,7 @@ import type { Options } from "../raft/types.ts";
 import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
 import { ELECTION_TIMEOUT_MS } from "../transport/time.ts";
 import type { ArchiveOptions } from "./archive/archiver.ts";
-import type { WriterOptions } from "./writers.ts";
+import type { WriterOptions } from "./chores/writers.ts";
 
 /** The variables of wrangler.toml that a node reads. */
 export interface NodeVars {

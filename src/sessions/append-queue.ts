@@ -1,5 +1,5 @@
 import type { AppendCommand } from "../log/types.ts";
-import { queuedBytesOf } from "../node/load.ts";
+import { queuedBytesOf } from "../node/requests/load.ts";
 import type { AnswerOf } from "../transport/answers.ts";
 import type { CommandRequest } from "../transport/protocol.ts";
 import { type AskableNode, askInOrder } from "./ask.ts";

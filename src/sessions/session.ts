@@ -1,7 +1,7 @@
 import { allows, assertAllowed } from "../http/auth.ts";
 import { internalProblem, Problem } from "../http/problem.ts";
-import type { FanOut } from "../node/fan-out.ts";
-import type { TailEnd, TailPosition } from "../node/subscriber.ts";
+import type { FanOut } from "../node/reading/fan-out.ts";
+import type { TailEnd, TailPosition } from "../node/reading/replica.ts";
 import { failureProblem } from "../routing/attempts.ts";
 import { costMs, type Shares } from "../transport/pace.ts";
 import type { Carried, Request } from "../transport/protocol.ts";

@@ -1,7 +1,7 @@
-import { FanOut, type FanOutOptions } from "../node/fan-out.ts";
 import type { Host } from "../node/host.ts";
 import type { Node } from "../node/node.ts";
-import type { SocketFace } from "../node/socket-face.ts";
+import type { SocketFace } from "../node/object/socket-face.ts";
+import { FanOut, type FanOutOptions } from "../node/reading/fan-out.ts";
 import { type AnswerOf, answerTo } from "../transport/answers.ts";
 import { costMs, Shares } from "../transport/pace.ts";
 import type { Answer, Request as NodeRequest } from "../transport/protocol.ts";

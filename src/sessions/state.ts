@@ -1,5 +1,5 @@
 import type { Grant } from "../http/auth.ts";
-import type { TailPosition } from "../node/subscriber.ts";
+import type { TailPosition } from "../node/reading/replica.ts";
 import type { Carried } from "../transport/protocol.ts";
 
 /** The purpose of a socket: a session, one tail of a client, one tail that the Worker turns into events, or one that only tells it of news. */

@@ -2,7 +2,7 @@ import { eachRecord } from "../http/page.ts";
 import { pageBytes } from "../http/page-body.ts";
 import { RecordJson } from "../http/record-json.ts";
 import { ByteWriter } from "../log/bytes.ts";
-import type { TailEnd } from "../node/subscriber.ts";
+import type { TailEnd } from "../node/reading/replica.ts";
 import type { Page } from "../transport/protocol.ts";
 import { endText } from "./messages.ts";
 import type { Face } from "./state.ts";

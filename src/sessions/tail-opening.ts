@@ -1,4 +1,4 @@
-import type { TailPosition } from "../node/subscriber.ts";
+import type { TailPosition } from "../node/reading/replica.ts";
 import { toIndex } from "../raft/types.ts";
 import { failureProblem } from "../routing/attempts.ts";
 import { assertWithin, type FoundPage } from "../routing/page-reader.ts";

@@ -1,4 +1,4 @@
-import type { Subscriber, TailEnd, TailPosition } from "../node/subscriber.ts";
+import type { Subscriber, TailEnd, TailPosition } from "../node/reading/replica.ts";
 import { softInvariant } from "../soft-invariant.ts";
 import type { Page } from "../transport/protocol.ts";
 import type { TailFormat } from "./tail-format.ts";

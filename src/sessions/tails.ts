@@ -1,6 +1,6 @@
 import { Problem } from "../http/problem.ts";
-import type { FanOut } from "../node/fan-out.ts";
-import type { TailPosition } from "../node/subscriber.ts";
+import type { FanOut } from "../node/reading/fan-out.ts";
+import type { TailPosition } from "../node/reading/replica.ts";
 import type { Shares } from "../transport/pace.ts";
 import { sessionLimits } from "./protocol.ts";
 import type { SavedTail } from "./state.ts";

@@ -1,9 +1,9 @@
 import type { Env } from "../http/env.ts";
-import { NodeObject } from "../node/durable-object.ts";
-import type { FanOutOptions } from "../node/fan-out.ts";
 import type { Host } from "../node/host.ts";
 import type { Node } from "../node/node.ts";
-import type { SocketFace } from "../node/socket-face.ts";
+import { NodeObject } from "../node/object/durable-object.ts";
+import type { SocketFace } from "../node/object/socket-face.ts";
+import type { FanOutOptions } from "../node/reading/fan-out.ts";
 import type { Deletion } from "../transport/calls.ts";
 
 const tailOptions: FanOutOptions = {

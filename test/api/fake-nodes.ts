@@ -2,7 +2,7 @@ import { decide } from "../../src/log/decide.ts";
 import { encodeLogEntry } from "../../src/log/entry-codec.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import type { Command } from "../../src/log/types.ts";
-import { evaluate } from "../../src/node/queries.ts";
+import { evaluate } from "../../src/node/reading/queries.ts";
 import {
   bootstrapIdentity,
   compareMarks,

@@ -6,7 +6,7 @@ import { consumerKey, decodeConsumer } from "../../src/log/documents.ts";
 import { decodeRecords } from "../../src/log/records.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { evaluate } from "../../src/node/queries.ts";
+import { evaluate } from "../../src/node/reading/queries.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { appendTo, begun, everything, forkOf, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";

@@ -11,7 +11,7 @@ import {
   type RestoreStep,
   toSeq,
 } from "../../src/log/types.ts";
-import { evaluate } from "../../src/node/queries.ts";
+import { evaluate } from "../../src/node/reading/queries.ts";
 import { appendTo, everything, forkOf, begun as opened, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";

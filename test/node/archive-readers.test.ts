@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
-import { FanOut } from "../../src/node/fan-out.ts";
+import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { costMs } from "../../src/transport/pace.ts";
 import { appendTo } from "../storage/fixture.ts";

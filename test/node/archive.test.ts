@@ -5,7 +5,7 @@ import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { LogView } from "../../src/log/view.ts";
 import type { ArchiveOptions } from "../../src/node/archive/archiver.ts";
-import { usageOf } from "../../src/node/quotas.ts";
+import { usageOf } from "../../src/node/requests/quotas.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, Page, PageQuery, PageStart } from "../../src/transport/protocol.ts";
 import { appendTo, forkOf } from "../storage/fixture.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { Node } from "../../src/node/node.ts";
-import { evaluate } from "../../src/node/queries.ts";
+import { evaluate } from "../../src/node/reading/queries.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Tail } from "../../src/node/entry-bytes.ts";
+import { Tail } from "../../src/node/chores/compaction.ts";
 import { createEntry } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { persist } from "../storage/fixture.ts";

@@ -1,5 +1,4 @@
-import type { ObjectStore } from "../../src/node/archive/object-store.ts";
-import type { Host } from "../../src/node/host.ts";
+import type { Host, ObjectStore } from "../../src/node/host.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import type { Ballast } from "../../src/storage/database.ts";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
-import { FanOut } from "../../src/node/fan-out.ts";
+import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 import { appendTo, forkOf } from "../storage/fixture.ts";

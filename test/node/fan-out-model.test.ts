@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { type LogId, toSeq } from "../../src/log/types.ts";
-import { FanOut } from "../../src/node/fan-out.ts";
+import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { FakeHost } from "./fake-host.ts";

@@ -1,9 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { type Command, type LogId, toSeq } from "../../src/log/types.ts";
-import { FanOut } from "../../src/node/fan-out.ts";
-import type { Replica } from "../../src/node/replica.ts";
-import type { TailPosition } from "../../src/node/subscriber.ts";
+import { FanOut } from "../../src/node/reading/fan-out.ts";
+import type { Replica, TailPosition } from "../../src/node/reading/replica.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { StorageError } from "../../src/storage/contract.ts";
 import { appendTo } from "../storage/fixture.ts";

@@ -1,6 +1,6 @@
 import { decodeRecords } from "../../src/log/records.ts";
 import { type LogId, toSeq } from "../../src/log/types.ts";
-import type { Subscriber, TailEnd, TailPosition } from "../../src/node/subscriber.ts";
+import type { Subscriber, TailEnd, TailPosition } from "../../src/node/reading/replica.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 

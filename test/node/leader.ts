@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
-import type { ObjectStore } from "../../src/node/archive/object-store.ts";
+import type { ObjectStore } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
 import type { NodeOptions } from "../../src/node/options.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";

@@ -1,4 +1,4 @@
-import type { ObjectStore } from "../../src/node/archive/object-store.ts";
+import type { ObjectStore } from "../../src/node/host.ts";
 
 /** An archive in memory. Its calls take effect when the test says so. */
 export class MemoryBucket implements ObjectStore {

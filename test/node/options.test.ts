@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { rankIn } from "../../src/node/chores/placement.ts";
 import { optionsFrom } from "../../src/node/options.ts";
-import { rankIn } from "../../src/node/rank.ts";
 
 const vars = {
   ELECTION_TIMEOUT_MS: "3000",

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { Placement } from "../../src/node/chores/placement.ts";
 import type { NodeOptions } from "../../src/node/options.ts";
-import { Placement } from "../../src/node/placement.ts";
 import { Cluster, defaults } from "../raft/harness/cluster.ts";
 import { options as leaderOptions } from "./leader.ts";
 

@@ -3,7 +3,7 @@ import { decide } from "../../src/log/decide.ts";
 import { decodeRecords } from "../../src/log/records.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command, CreateEntry } from "../../src/log/types.ts";
-import { evaluate } from "../../src/node/queries.ts";
+import { evaluate } from "../../src/node/reading/queries.ts";
 import type { Page, PageQuery, QueryResult } from "../../src/transport/protocol.ts";
 import { appendTo, begun, command, everything, forkOf, persist, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";

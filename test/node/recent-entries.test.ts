@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { RecentEntries } from "../../src/node/recent-entries.ts";
+import { RecentEntries } from "../../src/node/reading/recent.ts";
 import { createEntry, isIntact } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RoundTrips } from "../../src/node/round-trips.ts";
+import { RoundTrips } from "../../src/node/measures.ts";
 
 test("a round trip is the shortest of the last 16 calls to a peer that answers", () => {
   const roundTrips = new RoundTrips();

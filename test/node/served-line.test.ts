@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { servedLine } from "../../src/node/served-line.ts";
+import { servedLine } from "../../src/node/measures.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { append, create, Leader, page } from "./leader.ts";

@@ -4,8 +4,8 @@ import { encodeLimits, ITEM_BYTES, type Limits, noLimits } from "../../src/log/d
 import { TENANTS_LOG } from "../../src/log/limits.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { FanOut } from "../../src/node/fan-out.ts";
-import { usageOf } from "../../src/node/quotas.ts";
+import { FanOut } from "../../src/node/reading/fan-out.ts";
+import { usageOf } from "../../src/node/requests/quotas.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { SqliteView } from "../../src/storage/sqlite-view.ts";
 import { Pace } from "../../src/transport/pace.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Ticket } from "../../src/node/ticket.ts";
+import { Ticket } from "../../src/node/requests/waiting.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
 
 const late: Answer = { kind: "failure", reason: "timeout", leader: null };

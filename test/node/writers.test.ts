@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type WriterOptions, Writers } from "../../src/node/writers.ts";
+import { type WriterOptions, Writers } from "../../src/node/chores/writers.ts";
 
 const options: WriterOptions = { windowMs: 100, windows: 3, share: 0.6, appendsMin: 5, coolDownMs: 200 };
 

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Env } from "../../src/http/env.ts";
 import { createCommand } from "../../src/log/state.ts";
-import { Deletable } from "../../src/node/deletion.ts";
-import { archivePrefix } from "../../src/node/object-host.ts";
+import { Deletable } from "../../src/node/object/deletable.ts";
+import { archivePrefix } from "../../src/node/object/object-host.ts";
 import { bootstrap } from "../../src/routing/bootstrap.ts";
 import { clusterOf } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/context.ts";

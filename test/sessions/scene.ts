@@ -2,7 +2,7 @@ import { expect } from "vitest";
 import { everything } from "../../src/http/auth.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
-import { FanOut } from "../../src/node/fan-out.ts";
+import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { serverMessage } from "../../src/sessions/output.ts";
 import { Session, type SessionNode, type Wire } from "../../src/sessions/session.ts";
 import { readerOf, type SessionState } from "../../src/sessions/state.ts";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { type Command, toSeq } from "../../src/log/types.ts";
 import { type Document, isHeld } from "../../src/log/view.ts";
-import { evaluate } from "../../src/node/queries.ts";
+import { evaluate } from "../../src/node/reading/queries.ts";
 import type { Persist } from "../../src/raft/ready.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";

@@ -1,5 +1,5 @@
 import { everything } from "../../src/http/auth.ts";
-import type { TailPosition } from "../../src/node/subscriber.ts";
+import type { TailPosition } from "../../src/node/reading/replica.ts";
 import { encodeOpening, type SocketOpening } from "../../src/sessions/state.ts";
 import { openSocket } from "../../src/transport/calls.ts";
 import { Conversation } from "../sockets/conversation.ts";

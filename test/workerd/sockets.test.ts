@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from "vitest";
 import { everything } from "../../src/http/auth.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
-import type { TailPosition } from "../../src/node/subscriber.ts";
+import type { TailPosition } from "../../src/node/reading/replica.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { encodeOpening } from "../../src/sessions/state.ts";
 import { abortNode, openSocket } from "../../src/transport/calls.ts";

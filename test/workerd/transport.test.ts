@@ -1,8 +1,8 @@
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
-import { Bill } from "../../src/node/bill.ts";
-import { ObjectHost, type ObjectParts } from "../../src/node/object-host.ts";
+import { Bill } from "../../src/node/measures.ts";
+import { ObjectHost, type ObjectParts } from "../../src/node/object/object-host.ts";
 import {
   abortNode,
   askNode,

@@ -1,6 +1,6 @@
 import { DurableObject } from "cloudflare:workers";
-import type { NodeEnv } from "../../src/node/durable-object.ts";
-import type { FanOutOptions } from "../../src/node/fan-out.ts";
+import type { NodeEnv } from "../../src/node/object/durable-object.ts";
+import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
 import type { Persist } from "../../src/raft/ready.ts";
 import { TimberlineNode as Node } from "../../src/sessions/timberline-node.ts";
 import type { Storage } from "../../src/storage/contract.ts";

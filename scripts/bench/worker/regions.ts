@@ -1,4 +1,4 @@
-import type { NodeEnv } from "../../../src/node/durable-object.ts";
+import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
 import { mainRegions } from "../../../src/routing/cluster.ts";
 import { isRegion, places } from "../../../src/routing/regions.ts";
 import { TimberlineNode as Node } from "../../../src/sessions/timberline-node.ts";

@@ -16,11 +16,9 @@ import type { Raft } from "../../raft/raft.ts";
 import { type Index, type Term, toIndex } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
-import type { Host } from "../host.ts";
-import { Looks } from "../looks.ts";
-import type { Notes } from "../notes.ts";
-import type { Scrubber } from "../scrubber.ts";
-import type { ObjectStore } from "./object-store.ts";
+import { Looks, type Notes } from "../chores/notes.ts";
+import type { Scrubber } from "../chores/scrubber.ts";
+import type { Host, ObjectStore } from "../host.ts";
 
 /** How many parts a volume may have beyond its size, for what its entries hold beside their records. */
 const sparePartsMax = 8;

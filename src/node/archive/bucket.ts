@@ -1,5 +1,5 @@
 import type { After } from "../../transport/time.ts";
-import type { ObjectStore } from "./object-store.ts";
+import type { ObjectStore } from "../host.ts";
 
 /** What a bucket needs from the object that uses it. */
 interface BucketParts {

@@ -11,7 +11,7 @@ import {
   takeWithin,
 } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
-import type { PlacedPart, Shelf } from "./shelf.ts";
+import type { PlacedPart, Shelf } from "./part-cache.ts";
 
 /** What is read is in volumes, and these parts of them must be fetched first. */
 export class PartsMissing extends Error {

@@ -3,7 +3,7 @@ import { SLOTS, slotOfLife } from "../../log/slot.ts";
 import type { LogId } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
-import type { Notes } from "../notes.ts";
+import type { Notes } from "../chores/notes.ts";
 import type { ArchiveOptions, ArchiveParts } from "./archiver.ts";
 
 /**

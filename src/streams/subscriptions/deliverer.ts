@@ -1,6 +1,6 @@
 import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../../http/env.ts";
-import { Alarm } from "../../node/alarm.ts";
+import { Alarm } from "../../node/object/alarm.ts";
 import { settle } from "../../routing/deletion.ts";
 import { ownCalls } from "../../routing/own-calls.ts";
 import { delivererPaths } from "../../transport/deliverer.ts";

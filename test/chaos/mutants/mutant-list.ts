@@ -10,14 +10,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a tail without credit loses a record",
-    file: "src/node/fan-out.ts",
+    file: "src/node/reading/fan-out.ts",
     original: "credit: position.credit + bytes, stalledAt: null });",
     fault:
       "credit: position.credit + bytes, stalledAt: null, next: (position.stalledAt === null ? position.next : position.next + 1) as typeof position.next });",
   },
   {
     name: "an append is answered before it is committed",
-    file: "src/node/serve-command.ts",
+    file: "src/node/requests/serve-command.ts",
     original: "awaitEntry(parts, index, term, toAnswer(of(whole)), caller.ticket);",
     fault: "caller.ticket.answer(toAnswer(of(whole)));",
   },
@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "damaged rows are never mended",
-    file: "src/node/scrubber.ts",
+    file: "src/node/chores/scrubber.ts",
     original: "if (quiesce !== null || commitIndex === 0) return;",
     fault: "return;",
   },

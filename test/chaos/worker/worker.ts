@@ -1,6 +1,6 @@
 import { createWholeApp } from "../../../src/app.ts";
 import type { Env } from "../../../src/http/env.ts";
-import type { NodeEnv } from "../../../src/node/durable-object.ts";
+import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { setClock } from "./clock.ts";

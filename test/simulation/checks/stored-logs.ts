@@ -1,5 +1,5 @@
-import { Shelf } from "../../../src/node/archive/shelf.ts";
-import { resultOf } from "../../../src/node/queries.ts";
+import { Shelf } from "../../../src/node/archive/part-cache.ts";
+import { resultOf } from "../../../src/node/reading/queries.ts";
 import type { Index } from "../../../src/raft/types.ts";
 import type { Storage } from "../../../src/storage/contract.ts";
 import type { Page, Query, QueryResult } from "../../../src/transport/protocol.ts";

@@ -8,7 +8,7 @@ export interface TestedMutant extends Mutant {
 export const deletionMutants: readonly TestedMutant[] = [
   {
     name: "a node removes its alarm before its data",
-    file: "src/node/deletion.ts",
+    file: "src/node/object/deletable.ts",
     original: "await storage.deleteAll();",
     fault: "await storage.deleteAlarm(); await storage.deleteAll();",
     tests: "test/routing/deletion.test.ts",

@@ -29,7 +29,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "half of a snapshot says what is dead",
     suits: (plan) => hasSnapshots(plan) && hasForks(plan),
-    file: "src/node/compaction.ts",
+    file: "src/node/chores/compaction.ts",
     original: "return index === this.#cleanTo || index < readableIndex;",
     fault: "return index === this.#cleanTo || readableIndex < 0;",
   },
@@ -64,14 +64,14 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a fork shows what its source appended later",
     suits: hasForks,
-    file: "src/node/spans.ts",
+    file: "src/node/reading/queries.ts",
     original: "    until: Math.min(until, part.until),\n",
     fault: "    until,\n",
   },
   {
     name: "a fork cuts no batch of its source",
     suits: hasForks,
-    file: "src/node/spans.ts",
+    file: "src/node/reading/queries.ts",
     original: "const count = Math.min(batch.count, until - batch.start);",
     fault: "const count = Math.min(batch.count, until);",
   },
@@ -90,7 +90,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a sweep sees only what is committed",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
-    file: "src/node/sweeper.ts",
+    file: "src/node/chores/sweeper.ts",
     original: "const page = this.#storage.swept(this.#lastIndex, logsMax, lastIndex);\n",
     fault: `const { commitIndex } = this.#raft.state;
     const page = this.#storage.swept(this.#lastIndex, logsMax, commitIndex);\n`,
@@ -126,7 +126,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a leader without peers never sweeps",
     suits: ({ nodes, clients }) => nodes === 1 && clients.expirers > 0,
-    file: "src/node/sweeper.ts",
+    file: "src/node/chores/sweeper.ts",
     original: "role.peers.size === 0 && quiesce === null",
     fault: "role.peers.size < 0 && quiesce === null",
   },
@@ -200,19 +200,19 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "what is remembered of a log outlives its change",
-    file: "src/node/recent-logs.ts",
+    file: "src/node/reading/recent.ts",
     original: 'if ("name" in entry) this.#lives.delete(entry.name);',
     fault: "",
   },
   {
     name: "a change of a log's state leaves its producer's number as it was",
-    file: "src/node/recent-logs.ts",
+    file: "src/node/reading/recent.ts",
     original: 'if (entry.kind === "alter" && entry.producer !== null)',
     fault: 'if (entry.kind === "alter" && entry.producer?.id === "")',
   },
   {
     name: "what is remembered of a log outlives the term",
-    file: "src/node/recent-logs.ts",
+    file: "src/node/reading/recent.ts",
     original: "if (currentTerm !== this.#term) this.forget();",
     fault: "",
   },
@@ -226,14 +226,14 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "an append overtakes the one before it",
     suits: isLively,
-    file: "src/node/serve-command.ts",
+    file: "src/node/requests/serve-command.ts",
     original: "  serveJoining(parts);\n  return serveAs(parts, command,",
     fault: "  return serveAs(parts, command,",
   },
   {
     name: "readers that wait hear nothing of what a snapshot brings",
     suits: ({ nodes, options }) => nodes > 1 && options.tailEntries <= 3 && options.appendBytesMax === 1,
-    file: "src/node/settlement.ts",
+    file: "src/node/requests/waiting.ts",
     original: "if (told < snapshot.index) this.#waiting.allChanged();",
     fault: "if (told < snapshot.index) return;",
   },
@@ -245,21 +245,21 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "a reader that comes late waits for the next heartbeat",
-    file: "src/node/readers.ts",
+    file: "src/node/requests/waiting.ts",
     original: "leader === id || !this.#isKeptWaiting()",
     fault: "leader === id || leader > 0",
   },
   {
     name: "a full leader still takes records",
     suits: (plan) => isLively(plan) && plan.clients.fillers > 0,
-    file: "src/node/room.ts",
+    file: "src/node/chores/storage-limit.ts",
     original: "return !this.#isFull;",
     fault: "return true;",
   },
   {
     name: "a full leader refuses what makes room",
     suits: (plan) => isLively(plan) && plan.clients.fillers > 0,
-    file: "src/node/room.ts",
+    file: "src/node/chores/storage-limit.ts",
     original: "if (makesRoom(entry)) return true;",
     fault: "if (makesRoom(entry)) return !this.#isFull;",
   },

@@ -39,7 +39,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a truncated proposal reported as success",
-    file: "src/node/request-context.ts",
+    file: "src/node/requests/context.ts",
     original: 'isCommitted ? answer : failure(parts, "superseded")',
     fault: "answer",
   },
@@ -82,7 +82,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a refusal does not confirm leadership",
-    file: "src/node/serve-command.ts",
+    file: "src/node/requests/serve-command.ts",
     original: "confirm(parts, lastIndex, ticket, () => ticket.answer(answer));",
     fault: "ticket.answer(answer);",
   },
@@ -161,7 +161,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "an alarm that was lost is never set again",
-    file: "src/node/alarm.ts",
+    file: "src/node/object/alarm.ts",
     original: "this.#at !== null && now - this.#at > this.#lostAfterMs;",
     fault: "this.#at !== null && now - this.#at > Number.POSITIVE_INFINITY;",
   },
@@ -173,13 +173,13 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a request that was answered is still counted",
-    file: "src/node/load.ts",
+    file: "src/node/requests/load.ts",
     original: "this.#requests.giveBack(tenant, 1);",
     fault: "this.#requests.giveBack(tenant, readers);",
   },
   {
     name: "a fallen leader's reads wait on",
-    file: "src/node/settlement.ts",
+    file: "src/node/requests/waiting.ts",
     original: 'if (role.name !== "leader") this.#waiting.loseReads();',
     fault: "",
   },

@@ -1,4 +1,4 @@
-import type { ObjectStore } from "../../../src/node/archive/object-store.ts";
+import type { ObjectStore } from "../../../src/node/host.ts";
 import { withWrongBit } from "./damage.ts";
 import type { World } from "./world.ts";
 

@@ -1,7 +1,6 @@
-import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
-import type { ObjectStore } from "../../../src/node/archive/object-store.ts";
-import type { Host } from "../../../src/node/host.ts";
+import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
+import { Alarm as NodeAlarm } from "../../../src/node/object/alarm.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import { describeEvent, type RaftEvent, type RaftTrace } from "../../../src/raft/trace.ts";

@@ -3,7 +3,7 @@ import { decide } from "../../../src/log/decide.ts";
 import { encodeLogEntry } from "../../../src/log/entry-codec.ts";
 import type { Outcome, OutcomeOf } from "../../../src/log/outcome.ts";
 import type { Command } from "../../../src/log/types.ts";
-import { evaluate } from "../../../src/node/queries.ts";
+import { evaluate } from "../../../src/node/reading/queries.ts";
 import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import { createEntry } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";

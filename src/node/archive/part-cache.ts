@@ -1,0 +1,135 @@
+import { decodePart, isIntactPart } from "../../log/entry-codec.ts";
+import type { VolumePart } from "../../log/types.ts";
+import type { Entry } from "../../raft/types.ts";
+import { lowered } from "../../soft-invariant.ts";
+import { costMs, type Pace } from "../../transport/pace.ts";
+import type { ObjectStore } from "../host.ts";
+
+/** A part of a volume, and where it is. */
+export interface PlacedPart {
+  /** The name of the volume's object. */
+  readonly name: string;
+  readonly offset: number;
+  readonly part: VolumePart;
+}
+
+/** A request or a tail that waits for parts. */
+export interface PartsReader {
+  readonly tenant: string;
+  /** False: it has left, so nothing is fetched for it, and `done` may not be called. */
+  isWaiting(): boolean;
+  /**
+   * Called as soon as all of its parts are here together, or if they can't be read now. `hasPaid`: they were fetched for this reader.
+   * Then it must not wait for its tenant's turn: by then they might be gone, again and again.
+   */
+  done(isThere: boolean, hasPaid: boolean): void;
+}
+
+interface Fetch {
+  readonly places: readonly PlacedPart[];
+  readonly reader: PartsReader;
+}
+
+/** Parts that stay in memory, bytes. */
+const bytesMax = 16_777_216;
+
+/** Fetches at a time. Each holds the parts of one page. */
+const fetchesMax = 4;
+
+/** The parts of volumes that were read last, for all readers of a node. */
+export class Shelf {
+  readonly #store: Pick<ObjectStore, "get"> | null;
+  readonly #pace: Pace | null;
+  /** The one that was used last comes last. */
+  readonly #parts = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
+  #bytes = 0;
+  #underWay = 0;
+  /** By tenant, in the order of their turns. */
+  readonly #waiting = new Map<string, Fetch[]>();
+  #isStarting = false;
+
+  /** `store`: null if there is no archive, so that nothing can be fetched. `pace` is charged for what is fetched. */
+  constructor(store: Pick<ObjectStore, "get"> | null, pace: Pace | null = null) {
+    this.#pace = pace;
+    this.#store = store;
+  }
+
+  /** The entries of a part; null: it must be fetched. */
+  entries(place: PlacedPart): readonly Entry[] | null {
+    const key = keyOf(place);
+    const found = this.#parts.get(key);
+    if (found === undefined) return null;
+    this.#parts.delete(key);
+    this.#parts.set(key, found);
+    return found.entries;
+  }
+
+  /** Fetches parts for a reader. Tenants take turns. */
+  fetch(places: readonly PlacedPart[], reader: PartsReader): void {
+    const queue = this.#waiting.get(reader.tenant) ?? [];
+    queue.push({ places, reader });
+    this.#waiting.set(reader.tenant, queue);
+    this.#goOn();
+  }
+
+  /** A fetch whose parts are here by now ends at once. Thousands may, so they must not call each other. */
+  #goOn(): void {
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    for (const [tenant, queue] of this.#waiting) {
+      if (this.#underWay >= fetchesMax) break;
+      const next = queue.shift();
+      this.#waiting.delete(tenant);
+      if (queue.length > 0) this.#waiting.set(tenant, queue);
+      if (next?.reader.isWaiting()) this.#start(next);
+    }
+    this.#isStarting = false;
+  }
+
+  #start({ places, reader }: Fetch): void {
+    this.#underWay += 1;
+    const hasPaid = places.some((place) => !this.#parts.has(keyOf(place)));
+    const found = new Map<PlacedPart, readonly Entry[] | null>();
+    const settle = (place: PlacedPart, entries: readonly Entry[] | null): void => {
+      found.set(place, entries);
+      if (found.size < places.length) return;
+      this.#underWay = lowered(this.#underWay, 1, "the reads of volumes under way");
+      for (const [at, there] of found) if (there !== null) this.#add(at, there);
+      reader.done(
+        [...found.values()].every((there) => there !== null),
+        hasPaid,
+      );
+      this.#goOn();
+    };
+    for (const place of places) this.#read(place, reader.tenant, (entries) => settle(place, entries));
+  }
+
+  #read(place: PlacedPart, tenant: string, done: (entries: readonly Entry[] | null) => void): void {
+    const there = this.entries(place);
+    if (there !== null || this.#store === null) {
+      done(there);
+      return;
+    }
+    const { name, offset, part } = place;
+    this.#pace?.charge(tenant, costMs.request + part.length * costMs.byteSent);
+    this.#store.get(name, offset, part.length, (bytes) => {
+      const isIntact = bytes !== null && isIntactPart(bytes, part);
+      if (bytes !== null && !isIntact) console.error(`volume ${name} is damaged at byte ${offset}`);
+      done(isIntact ? decodePart(bytes) : null);
+    });
+  }
+
+  #add(place: PlacedPart, entries: readonly Entry[]): void {
+    if (this.entries(place) !== null) return;
+    const { length } = place.part;
+    this.#parts.set(keyOf(place), { entries, length });
+    this.#bytes += length;
+    for (const [key, oldest] of this.#parts) {
+      if (this.#bytes <= bytesMax) break;
+      this.#parts.delete(key);
+      this.#bytes = lowered(this.#bytes, oldest.length, "the bytes of cached parts");
+    }
+  }
+}
+
+const keyOf = ({ name, offset }: PlacedPart): string => `${offset}:${name}`;

@@ -1,0 +1,148 @@
+import type { Raft } from "../../raft/raft.ts";
+import type { Persist } from "../../raft/ready.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+import type { NodeOptions } from "../options.ts";
+
+/** How often a node looks whether records were trimmed or deleted, ms. */
+const lookEveryMs = 10_000;
+
+/**
+ * Compacts a node's log, independently of other nodes. Keeps a bounded tail of entries for slow followers, but not if it has
+ * trimmed or deleted records; and removes dead rows, some with each group of inputs.
+ */
+export class Compaction {
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  readonly #options: NodeOptions;
+  readonly #tail: Tail;
+  /** The mark up to which no dead rows are left. */
+  #cleanTo = toIndex(0);
+  /** The last entry that made rows dead, as far as it has looked. */
+  #freeing = toIndex(0);
+  #lookAt = 0;
+
+  constructor(raft: Raft, storage: Storage, options: NodeOptions) {
+    this.#raft = raft;
+    this.#storage = storage;
+    this.#options = options;
+    this.#tail = new Tail(options.tailBytes);
+  }
+
+  /** Called with each write. */
+  written(persist: Persist): void {
+    this.#tail.written(persist);
+  }
+
+  /** Looks for dead records, now and then or `atOnce`. `now` is on the clock of consensus. `isShort`: room is worth more than a tail. */
+  look(now: number, atOnce: boolean, isShort: boolean): void {
+    const { snapshot, lastIndex, quiesce } = this.#raft.state;
+    const isDue = now >= this.#lookAt || atOnce || isShort;
+    if (quiesce !== null || !isDue) return;
+    this.#lookAt = now + lookEveryMs;
+    const freeing = this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0;
+    this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
+  }
+
+  /** Whether the end of the log made records dead. They can be removed only once there is another entry. */
+  get lacksEntry(): boolean {
+    return this.#freeing === this.#raft.state.lastIndex;
+  }
+
+  /**
+   * Lets consensus compact what lies before the tail; call its `ready` afterwards. Acts rarely, so that it costs
+   * little.
+   */
+  advance(): void {
+    const { snapshot, commitIndex } = this.#raft.state;
+    const index = this.#tailStart(commitIndex);
+    if (index <= snapshot.index) return;
+    this.#raft.compact(index);
+    this.#tail.forget(index);
+  }
+
+  /**
+   * How far to compact if all up to `commitIndex` is committed: up to the last entry that made records dead, or once the tail
+   * has grown to twice its size in entries or in bytes. One committed entry always stays, however large, because a restarted
+   * node learns from it what is committed.
+   */
+  #tailStart(commitIndex: Index): Index {
+    const { snapshot } = this.#raft.state;
+    const { tailEntries, tailBytes } = this.#options;
+    const isLong = commitIndex - snapshot.index > 2 * tailEntries;
+    const byEntries = isLong ? commitIndex - tailEntries : 0;
+    const byBytes = this.#tail.bytes > 2 * tailBytes ? this.#tail.before(tailBytes) : 0;
+    return toIndex(Math.min(commitIndex - 1, Math.max(byEntries, byBytes, this.#freeing)));
+  }
+
+  /** Whether nothing is left to compact or to remove once the whole log is committed, so that the node may sleep. */
+  get isDone(): boolean {
+    const { snapshot, lastIndex } = this.#raft.state;
+    return this.isClean && this.#tailStart(lastIndex) <= snapshot.index;
+  }
+
+  /** True if it may have removed rows. */
+  removeDead(): boolean {
+    if (this.isClean) return false;
+    const { index } = this.#raft.state.snapshot;
+    if (this.#storage.removeDead(this.#options.deadRowsMax)) this.#cleanTo = index;
+    return true;
+  }
+
+  /**
+   * Whether no dead rows are left up to the mark. Half of a snapshot can't tell which rows are dead: the other half may have rows
+   * that keep others alive, as a fork does with its source.
+   */
+  get isClean(): boolean {
+    const { index, readableIndex } = this.#raft.state.snapshot;
+    return index === this.#cleanTo || index < readableIndex;
+  }
+}
+
+/** The number of parts in which the tail is measured. It is cut between two of them. */
+const parts = 8;
+
+/**
+ * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has
+ * written. Earlier entries are bounded by their number alone.
+ */
+export class Tail {
+  readonly #partBytes: number;
+  /** The last entry and the bytes of each whole part, oldest first. */
+  #marks: { readonly index: Index; readonly bytes: number }[] = [];
+  #open = 0;
+
+  constructor(bytesMax: number) {
+    this.#partBytes = bytesMax / parts;
+  }
+
+  /** Bytes in whole parts. */
+  get bytes(): number {
+    return this.#marks.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** Called with each write. Truncated entries still count, which does no harm. */
+  written({ append }: Persist): void {
+    for (const { index, data } of append) {
+      this.#open += data.byteLength;
+      if (this.#open < this.#partBytes) continue;
+      this.#marks.push({ index, bytes: this.#open });
+      this.#open = 0;
+    }
+  }
+
+  /** The last entry before the newest `bytesMax` bytes; 0 if there are fewer. */
+  before(bytesMax: number): Index {
+    let bytes = 0;
+    const at = this.#marks.findLastIndex((mark) => {
+      bytes += mark.bytes;
+      return bytes > bytesMax;
+    });
+    return this.#marks[at]?.index ?? toIndex(0);
+  }
+
+  /** Entries up to `index` are compacted. */
+  forget(index: Index): void {
+    this.#marks = this.#marks.filter((mark) => mark.index > index);
+  }
+}

@@ -1,0 +1,89 @@
+import type { Usage } from "../../log/documents.ts";
+import { type Life, presentLife } from "../../log/view.ts";
+import type { Index, NodeId } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+
+/** The usage of a prefix, as far as it is counted. */
+export interface Count extends Record<keyof Usage, number> {
+  /** The names up to this one are counted; null: all are. */
+  upTo: string | null;
+  /** The first entry since the count began that may have freed something. From there on the true usage may be lower. */
+  freedAt: number;
+}
+
+/**
+ * What a leader knows as it falls asleep, and could only learn again by reading many rows. The notes are stored with the mark of
+ * its sleep, so they cost no write, and they hold exactly as long as that mark does. A node can do without any of them.
+ */
+export interface Notes {
+  /** The last entry that the sweeper has checked, and the end of its cycle. */
+  readonly sweeper?: readonly [Index, Index];
+  /** The last name that the archiver has looked at. */
+  readonly archiver?: string | null;
+  /** The end of the log at the last look of each. */
+  readonly sweeperLookedTo?: Index | null;
+  readonly archiverLookedTo?: Index | null;
+  /** The last entry whose trims and deletions the reclaimer has noticed. */
+  readonly reclaimer?: Index | null;
+  /** The peers for which the platform had no more room. */
+  readonly exhausted?: readonly NodeId[];
+  /** By prefix. */
+  readonly counts?: readonly (readonly [string, Count])[];
+  /** Whether the deliverer has heard of all that it needs to. */
+  readonly isHeard?: boolean;
+}
+
+/** Notes that are damaged count as none. */
+export function parseNotes(text = "{}"): Notes {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return {};
+  }
+}
+
+/** Logs that have their turn in one look … */
+const turnsMax = 100;
+/** … and in the first one after a sleep. */
+const turnsAfterSleep = 8;
+
+interface Look {
+  /** Logs that are looked at out of turn. */
+  readonly changed: readonly Life[];
+  /** How many have their turn. */
+  readonly turns: number;
+}
+
+/**
+ * Sizes the looks of a leader that goes through all logs in turn. Rows read are billed, and most wakes are for one request. So the
+ * first look after a sleep takes only the logs that have changed since the last look, and a few others.
+ */
+export class Looks {
+  readonly #storage: Storage;
+  /** The end of the log at the last look; null: there was none. */
+  #lookedTo: Index | null;
+  #hasSlept: boolean;
+
+  /** `lookedTo`: what `sleep` returned in an earlier life. */
+  constructor(storage: Storage, lookedTo: Index | null = null) {
+    this.#storage = storage;
+    this.#lookedTo = lookedTo;
+    this.#hasSlept = lookedTo !== null;
+  }
+
+  /** The leader falls asleep. */
+  sleep(): Index | null {
+    this.#hasSlept = true;
+    return this.#lookedTo;
+  }
+
+  next(upTo: Index): Look {
+    const after = this.#hasSlept ? this.#lookedTo : null;
+    this.#hasSlept = false;
+    this.#lookedTo = upTo;
+    if (after === null || upTo - after > turnsMax) return { changed: [], turns: turnsMax };
+    const view = this.#storage.view(upTo);
+    const changed = this.#storage.touched(after, upTo).flatMap((log) => presentLife(log, view) ?? []);
+    return { changed, turns: turnsAfterSleep };
+  }
+}

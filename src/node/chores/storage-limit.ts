@@ -1,0 +1,245 @@
+import { batchOf } from "../../log/entry-codec.ts";
+import { CATALOGUE, TENANTS_LOG } from "../../log/limits.ts";
+import type { LogEntry } from "../../log/types.ts";
+import type { LogView } from "../../log/view.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Persist } from "../../raft/ready.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+import type { Ballast } from "../../storage/database.ts";
+import type { Notes } from "./notes.ts";
+
+/** The reserve is this part of the storage … */
+const reserveShare = 0.25;
+/** … but not more than this, bytes. It has room for what is under way, and for all that frees. */
+const reserveBytesMax = 268_435_456;
+
+/** Once a leader has freed this much, its exhausted peers may have room again, bytes. */
+const reliefBytes = 131_072;
+
+/**
+ * Whether the storage of the members has room for an entry, as the leader decides it. The fullest member counts, of those
+ * that keep up with the leader: none may come to a point at which it can't even write what makes room.
+ */
+export class Room {
+  /** Measures the storage of this node. */
+  readonly gauge: Gauge;
+  /** At this size a storage takes no more records, bytes. */
+  readonly mark: number;
+  readonly #raft: Raft;
+  readonly #reserveBytes: number;
+  readonly #lastResort: LastResort | null;
+  /** Peers that last said that they are exhausted. Their sizes are forgotten in a sleep, but this must not be: they have no reserve. */
+  readonly #exhausted: Set<NodeId>;
+  /** What has gone from this storage since the last sleep, while peers were exhausted, bytes. */
+  #freedBytes = 0;
+  /** The last batch or log had no room. */
+  #isFull = false;
+
+  constructor(raft: Raft, storage: Storage, ballast: Ballast | null, bytesMax: number, notes: Notes) {
+    this.#exhausted = new Set(notes.exhausted);
+    this.#raft = raft;
+    this.#reserveBytes = Math.min(bytesMax * reserveShare, reserveBytesMax);
+    this.mark = bytesMax - this.#reserveBytes;
+    this.#lastResort = ballast && new LastResort(ballast, this.#reserveBytes);
+    this.gauge = new Gauge(storage, this.#reserveBytes / 16);
+  }
+
+  /** Whether the platform has no more room for this node, whatever its size. */
+  get isExhausted(): boolean {
+    return this.#lastResort?.isInUse === true;
+  }
+
+  /** The size that this node counts as. */
+  get bytes(): number {
+    return Math.max(this.gauge.bytes, this.isExhausted ? this.#exhaustedBytes : 0);
+  }
+
+  /** Called after each group of inputs, when all is written. If exhausted also before, because there may be room again. */
+  review(now: number): void {
+    const before = this.gauge.bytes;
+    this.gauge.review();
+    this.#freedBytes += Math.max(0, before - this.gauge.bytes);
+    if (this.#lastResort?.review(this.gauge.bytes, now) !== true) return;
+    this.gauge.removed();
+    this.gauge.review();
+  }
+
+  /** Called with each alarm. */
+  alarm(): void {
+    if (this.#raft.state.leader === null) this.#lastResort?.leaderless();
+  }
+
+  /** A peer says which size it counts as. */
+  heard(peer: NodeId, bytes: number): void {
+    if (this.#exhausted.size === 0) this.#freedBytes = 0;
+    if (bytes === this.#exhaustedBytes) this.#exhausted.add(peer);
+    else this.#exhausted.delete(peer);
+  }
+
+  /** The leader falls asleep. Its peers remove the same rows as it did, but only after their last answer. */
+  sleep(): Notes {
+    if (this.#freedBytes >= reliefBytes) this.#exhausted.clear();
+    this.#freedBytes = 0;
+    return { exhausted: [...this.#exhausted] };
+  }
+
+  /** The size that an exhausted node reports, unless it is larger. */
+  get #exhaustedBytes(): number {
+    return this.mark + 1;
+  }
+
+  /** `bytes`: the size of the entry. `logs`: without the entry. */
+  takes(entry: LogEntry, bytes: number, logs: LogView): boolean {
+    if (makesRoom(entry)) return true;
+    const after = this.#usedBytes + bytes;
+    // Positions of consumers, tokens and seals replace what was there before, which is removed soon.
+    if (after > this.#limit && !isGrowth(entry, logs)) return after <= this.mark + this.#reserveBytes / 2;
+    this.#isFull = after > this.#limit;
+    return !this.#isFull;
+  }
+
+  /** Whether the leader refuses records and logs. */
+  get isFull(): boolean {
+    return this.#usedBytes > this.#limit;
+  }
+
+  /** Whether little is left here until records are refused. */
+  get isShort(): boolean {
+    return this.bytes > this.mark - this.#reserveBytes;
+  }
+
+  /** Once full, it stays so until there is room for more than one batch. */
+  get #limit(): number {
+    return this.mark - (this.#isFull ? this.#reserveBytes / 8 : 0);
+  }
+
+  get #usedBytes(): number {
+    const { role } = this.#raft.state;
+    const peers = role.name === "leader" ? [...role.peers] : [];
+    const present = peers.filter(([, { mode }]) => mode === "replicate");
+    return Math.max(
+      this.bytes,
+      ...present.map(([id, { storageBytes }]) =>
+        this.#exhausted.has(id) ? this.#exhaustedBytes : storageBytes,
+      ),
+    );
+  }
+}
+
+function makesRoom(entry: LogEntry): boolean {
+  return entry.kind === "delete" || (entry.kind === "alter" && entry.trims && entry.batch === null);
+}
+
+/** Whether it brings records, or a new log or document, such as a consumer. */
+function isGrowth(entry: LogEntry, logs: LogView): boolean {
+  // The ways out of a full cluster stay open: to limit a tenant, and to make another cluster.
+  const name = "name" in entry ? entry.name : logs.lifeOf(entry.log)?.name;
+  if (name === TENANTS_LOG || name === CATALOGUE) return false;
+  if (entry.kind === "document") return entry.value !== null && logs.document(entry.log, entry.key) === null;
+  return entry.kind === "create" || batchOf(entry) !== null;
+}
+
+/** What a row takes beside the data of its entry, with its places in the indexes, bytes. */
+const rowBytes = 300;
+
+/** The size of this node's storage. To read it takes a statement, so it is estimated in between. */
+class Gauge {
+  readonly #storage: Pick<Storage, "size">;
+  readonly #stepBytes: number;
+  #readBytes: number;
+  #writtenBytes = 0;
+  #hasShrunk = false;
+
+  /** It is read again after `stepBytes` were written. */
+  constructor(storage: Pick<Storage, "size">, stepBytes: number) {
+    this.#storage = storage;
+    this.#stepBytes = stepBytes;
+    this.#readBytes = storage.size();
+  }
+
+  get bytes(): number {
+    return this.#readBytes + this.#writtenBytes;
+  }
+
+  /** Called with each write. */
+  written({ truncateFrom, snapshot, append }: Persist): void {
+    if (truncateFrom !== null) this.#hasShrunk = true;
+    for (const { data } of append) this.#writtenBytes += data.byteLength + rowBytes;
+    for (const { data } of snapshot?.rows ?? []) this.#writtenBytes += data.byteLength + rowBytes;
+  }
+
+  /** Called when rows may have been removed. */
+  removed(): void {
+    this.#hasShrunk = true;
+  }
+
+  /** Called after each group of inputs, once all is written. */
+  review(): void {
+    if (!this.#hasShrunk && this.#writtenBytes < this.#stepBytes) return;
+    this.#readBytes = this.#storage.size();
+    this.#writtenBytes = 0;
+    this.#hasShrunk = false;
+  }
+}
+
+/** The ballast is about this part of the data … */
+const share = 1 / 8;
+/** … but at least this, bytes … */
+const bytesMin = 131_072;
+/** … and twice the data, up to this size: the batch that passes the platform's limit can have 1 MiB, and the ballast must free more. */
+const batchRoomBytes = 2_097_152;
+/** … and at most what a leader can have under way. */
+const bytesMax = 16_777_216;
+
+/** How often a node without ballast tries whether the platform has room again, ms. */
+const retryMs = 60_000;
+
+/**
+ * Keeps a node working if the platform's storage ends before `STORAGE_MAX_BYTES`. The node then drops its ballast, and counts as full
+ * until it can take it again.
+ */
+class LastResort {
+  readonly #ballast: Ballast;
+  readonly #bytesMax: number;
+  /** Null: it was dropped. */
+  #held: number | null;
+  /** When there was no room last, and the size of the data then; null: not in this life of the object. */
+  #refused: { readonly at: number; readonly dataBytes: number } | null = null;
+  #mustWait: boolean;
+
+  /** `reserveBytes`: the ballast is at most a quarter of that. */
+  constructor(ballast: Ballast, reserveBytes: number) {
+    this.#ballast = ballast;
+    this.#bytesMax = Math.min(bytesMax, reserveBytes / 4);
+    this.#mustWait = ballast.wasFull;
+    if (ballast.wasFull) ballast.drop();
+    this.#held = ballast.read();
+  }
+
+  get isInUse(): boolean {
+    return this.#held === null;
+  }
+
+  /** Without a leader a node writes nothing. So it would never drop its ballast, although the others may need that room to vote. */
+  leaderless(): void {
+    if (this.#held !== null) this.#ballast.touch();
+  }
+
+  /** Fits the ballast to a storage of this size, in few large steps. True: it has written. */
+  review(storageBytes: number, now: number): boolean {
+    const dataBytes = storageBytes - (this.#held ?? 0);
+    if (this.#mustWait) this.#refused = { at: now, dataBytes };
+    this.#mustWait = false;
+    const enough = Math.max(bytesMin, Math.min(batchRoomBytes, 2 * dataBytes), dataBytes * share);
+    const wanted = 2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, enough)));
+    if (this.#held !== null && this.#held >= wanted && this.#held <= 2 * wanted) return false;
+    const refused = this.#refused;
+    if (refused !== null && now < refused.at + retryMs && dataBytes > refused.dataBytes - wanted)
+      return false;
+    this.#ballast.take(wanted);
+    this.#held = this.#ballast.read();
+    this.#refused = this.#held === null ? { at: now, dataBytes } : null;
+    return true;
+  }
+}

@@ -1,0 +1,77 @@
+import { sweep } from "../../log/sweep.ts";
+import type { LogEntry } from "../../log/types.ts";
+import type { Life } from "../../log/view.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+import { Looks, type Notes } from "./notes.ts";
+
+/** How often a leader checks logs, ms. */
+const intervalMs = 1_000;
+
+/**
+ * Lets the leader end logs whose time is over, and trim records that retention does not keep: a few logs at a time, in
+ * turn, while the cluster is awake. No request depends on it: the leader checks the time of a log at every request.
+ */
+export class Sweeper {
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  readonly #looks: Looks;
+  #dueAt = 0;
+  /** The last entry that was checked … */
+  #lastIndex: Index;
+  /** … and the end of the log when this cycle began. */
+  #cycleEnd: Index;
+
+  constructor(raft: Raft, storage: Storage, notes: Notes) {
+    this.#raft = raft;
+    this.#storage = storage;
+    this.#looks = new Looks(storage, notes.sweeperLookedTo);
+    [this.#lastIndex, this.#cycleEnd] = notes.sweeper ?? [toIndex(0), toIndex(0)];
+  }
+
+  /** The leader falls asleep. Without the note, each life of its object would check the same first logs. */
+  sleep(): Notes {
+    return { sweeper: [this.#lastIndex, this.#cycleEnd], sweeperLookedTo: this.#looks.sleep() };
+  }
+
+  /**
+   * When `review` must be called at the latest, on the clock of consensus. Null if that needs no alarm of its own,
+   * because a leader with peers has one for its heartbeats.
+   */
+  get reviewAt(): number | null {
+    const { role, quiesce } = this.#raft.state;
+    return role.name === "leader" && role.peers.size === 0 && quiesce === null ? this.#dueAt : null;
+  }
+
+  /**
+   * `now` is on the clock of consensus, `wallNow` in ms since the epoch. Passes entries to `write`, one after the
+   * other; false: the leader accepts no more.
+   */
+  review(now: number, wallNow: number, write: (entry: LogEntry) => boolean): void {
+    const { role, lastIndex, quiesce } = this.#raft.state;
+    if (role.name !== "leader" || quiesce !== null || now < this.#dueAt) return;
+    this.#dueAt = now + intervalMs;
+    if (this.#lastIndex >= this.#cycleEnd) this.#begin(lastIndex);
+    const { changed, turns: logsMax } = this.#looks.next(lastIndex);
+    const page = this.#storage.swept(this.#lastIndex, logsMax, lastIndex);
+    // An entry of one log changes nothing for the others.
+    const view = this.#storage.view(lastIndex);
+    const check = (life: Life): boolean => {
+      const entry = sweep({ life, tail: view.tail(life.id), view, now: wallNow });
+      return entry === null || write(entry);
+    };
+    for (const life of changed) if (!page.some(({ id }) => id === life.id) && !check(life)) return;
+    for (const life of page) {
+      if (!check(life)) return;
+      this.#lastIndex = life.index;
+    }
+    if (page.length < logsMax) this.#lastIndex = this.#cycleEnd;
+  }
+
+  /** Later changes have their turn in the next cycle, so that busy logs do not keep quiet ones waiting. */
+  #begin(lastIndex: Index): void {
+    this.#lastIndex = toIndex(0);
+    this.#cycleEnd = lastIndex;
+  }
+}

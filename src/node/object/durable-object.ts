@@ -1,0 +1,298 @@
+import { DurableObject } from "cloudflare:workers";
+import { CodecError } from "../../log/packed.ts";
+import type { Identity } from "../../raft/configuration.ts";
+import type { Message } from "../../raft/messages.ts";
+import { softInvariants } from "../../soft-invariant.ts";
+import type { Storage } from "../../storage/contract.ts";
+import { Ballast, isFullError } from "../../storage/database.ts";
+import { SqliteStorage } from "../../storage/sqlite.ts";
+import { accountLimitIn } from "../../transport/account-limit.ts";
+import { bodyInHeaders, type Deletion, inHeaders, pathOf, paths } from "../../transport/calls.ts";
+import { decodeMessages, encodeMessages } from "../../transport/message-codec.ts";
+import type { Answer } from "../../transport/protocol.ts";
+import { decodeCall, encodeReply } from "../../transport/request-codec.ts";
+import type { Status } from "../../transport/status.ts";
+import type { Host } from "../host.ts";
+import { Bill, servedLine } from "../measures.ts";
+import { Node } from "../node.ts";
+import { type NodeVars, optionsFrom } from "../options.ts";
+import { Alarm } from "./alarm.ts";
+import { Deletable } from "./deletable.ts";
+import { archivePrefix, ObjectHost } from "./object-host.ts";
+import type { SocketFace } from "./socket-face.ts";
+
+/**
+ * How late an alarm may be before it counts as lost, ms. If it is only late, as in the platform's maintenance, setting
+ * it again costs no more than a write.
+ */
+const alarmLostAfterMs = 2_000;
+
+/**
+ * The objects whose last life ended because their database was full. They could not store that. One that starts again in another
+ * isolate fails once more, and is noted there.
+ */
+const endedFull = new Set<string>();
+
+/** The ids of the objects that a limit of the account has stopped. They can't store that, but their isolate usually outlives them. */
+const stoppedByLimit = new Set<string>();
+
+export interface NodeEnv extends Partial<NodeVars> {
+  readonly NODES: DurableObjectNamespace;
+  readonly DELIVERERS: DurableObjectNamespace;
+  /** Without it there is no archive. */
+  readonly ARCHIVE?: R2Bucket;
+  readonly LOCAL?: string;
+  readonly TRACE?: string;
+}
+
+/**
+ * A node as a Durable Object: a thin shell around `Node`. All of its state is in storage and in the attachments of its
+ * sockets, so it can be stopped at any moment and resume from there.
+ */
+export abstract class NodeObject extends DurableObject<NodeEnv> {
+  readonly #alarm: Alarm;
+  readonly #deletable: Deletable;
+  readonly #node: Node;
+  readonly #openSockets: () => Promise<SocketFace>;
+  #opening: Promise<SocketFace> | null = null;
+  #sockets: SocketFace | null = null;
+  readonly #host: ObjectHost;
+  readonly #startedAt = Date.now();
+  readonly #bill = new Bill(() => Date.now());
+  #requests = 0;
+  #socketMessages = 0;
+
+  constructor(ctx: DurableObjectState, env: NodeEnv) {
+    super(ctx, env);
+    softInvariants.areFatal = env.LOCAL === "on";
+    this.#alarm = new Alarm((at) => this.#setAlarm(at), alarmLostAfterMs);
+    void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
+    this.#deletable = new Deletable({
+      storage: ctx.storage,
+      bucket: env.ARCHIVE ?? null,
+      archivePrefix: (cluster) => archivePrefix(env.NODES, cluster),
+      askCatalogue: (cluster) => this.askCatalogue(cluster),
+    });
+    const options = optionsFrom(env);
+    const host = new ObjectHost({
+      bill: this.#bill,
+      storage: this.openStorage(),
+      ballast: new Ballast(this.#bill.counting(ctx.storage).sql, endedFull.delete(ctx.id.toString())),
+      alarm: this.#alarm,
+      nodes: env.NODES,
+      deliverers: env.DELIVERERS,
+      bucket: env.ARCHIVE ?? null,
+      sync: () => ctx.storage.sync(),
+      messageTimeoutMs: options.electionTimeoutMs,
+      node: () => this.#node,
+      trace:
+        env.TRACE === "on" ? (event) => console.log(JSON.stringify({ node: ctx.id.name, ...event })) : null,
+      guard: (run) => this.#run(run),
+    });
+    this.#node = new Node(host, options);
+    this.#host = host;
+    this.#openSockets = () => this.openSockets(this.#node, host, (run) => this.#run(run));
+    // They outlived the memory of the object. No event comes before they are served again.
+    if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#socketFace());
+  }
+
+  /** What serves the node's sockets. `guard` wraps what enters the node. */
+  protected abstract openSockets(
+    node: Node,
+    host: Host,
+    guard: (run: () => void) => void,
+  ): Promise<SocketFace>;
+
+  /** Whether a cluster is deleted; null if it is not known at all. Throws if there is no answer. */
+  protected abstract askCatalogue(cluster: string): Promise<Deletion | null>;
+
+  /** Where this node keeps its state. */
+  protected openStorage(): Storage {
+    return new SqliteStorage(this.#bill.counting(this.ctx.storage));
+  }
+
+  #setAlarm(at: number): void {
+    this.#bill.rowsWritten += 1;
+    void this.ctx.storage.setAlarm(at);
+  }
+
+  override async fetch(request: Request): Promise<Response> {
+    this.#requests += 1;
+    try {
+      return await this.#bill.until(this.#route(pathOf(request), request));
+    } catch (error) {
+      if (error instanceof CodecError) return new Response(error.message, { status: 400 });
+      if (isFullError(error)) this.#stop(error);
+      throw error;
+    }
+  }
+
+  /** If it throws, the object was dropped, and the platform rings again. */
+  override async alarm(): Promise<void> {
+    if (this.#deletable.isDeleted) return this.#restartAfter(this.#deletable.rang());
+    this.#alarm.rang();
+    this.#run(() => this.#node.alarm());
+  }
+
+  override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
+    this.#socketMessages += 1;
+    this.#run(() => this.#sockets?.message(socket, message));
+  }
+
+  override async webSocketClose(socket: WebSocket): Promise<void> {
+    this.#run(() => this.#sockets?.gone(socket));
+  }
+
+  override async webSocketError(socket: WebSocket): Promise<void> {
+    this.#run(() => this.#sockets?.gone(socket));
+  }
+
+  async #route(path: string, request: Request): Promise<Response> {
+    if (path === paths.deletion) return this.#learn(await request.json<Deletion>());
+    if (this.#deletable.isDeleted) return new Response(null, { status: 410 });
+    switch (path) {
+      case paths.messages:
+        return exchange(request, (body) => this.#messages(body));
+      case paths.call:
+        return exchange(request, (body) => this.#call(body, request.signal));
+      case paths.status:
+        return Response.json(this.#status());
+      case paths.prepare:
+        return this.#prepare(await request.json<Identity>());
+      case paths.start:
+        return Response.json(this.#run(() => this.#node.start()));
+      case paths.socket:
+        return this.#accept(request);
+      case paths.abort:
+        return this.#abort();
+      default:
+        return new Response(null, { status: 404 });
+    }
+  }
+
+  async #accept(request: Request): Promise<Response> {
+    const sockets = await this.#socketFace();
+    return this.#run(() => sockets.open(request));
+  }
+
+  /** Loaded with the first socket, because most nodes have none and start faster without. */
+  async #socketFace(): Promise<SocketFace> {
+    this.#opening ??= this.#openSockets();
+    this.#sockets = await this.#opening;
+    return this.#sockets;
+  }
+
+  /** Throws the platform's error while the limit lasts. Otherwise a node that can read, but not write, would seem well. */
+  #probeLimit(): void {
+    const id = this.ctx.id.toString();
+    if (!stoppedByLimit.has(id)) return;
+    this.ctx.storage.kv.put("probe", null);
+    stoppedByLimit.delete(id);
+    this.ctx.storage.kv.delete("probe");
+  }
+
+  #status(): Status | null {
+    this.#probeLimit();
+    // On this machine, a process that is killed may have stored entries without the alarm. Maybe nobody asks for more than this.
+    this.#run(() => this.#node.keepAlarm());
+    const status = this.#node.status();
+    if (status === null) return null;
+    const storageBytes = this.ctx.storage.sql.databaseSize;
+    const { rowsWritten, activeMs } = this.#bill;
+    const events = { requests: this.#requests, socketMessages: this.#socketMessages };
+    const work = { ...events, rowsWritten, activeMs };
+    const { roundTrips, archive } = this.#host;
+    const calls = {
+      roundTripsMs: roundTrips.shortestMs,
+      ...(archive !== null && { archiveFailures: archive.failures, archiveIsFailing: archive.isFailing }),
+    };
+    const counted = this.#node.measures;
+    const tenants = (counted?.tenants ?? []).map((one) => ({
+      ...one,
+      sockets: this.#sockets?.heldBy(one.tenant) ?? 0,
+    }));
+    const measures = { ...counted, tenants, ...work, startedAt: this.#startedAt, storageBytes, ...calls };
+    const load = { ...status.load, readers: status.load.readers + (this.#sockets?.bells ?? 0) };
+    return { ...status, load, measures };
+  }
+
+  async #messages(body: Uint8Array): Promise<Uint8Array> {
+    const messages = decodeMessages(body);
+    const replies = await new Promise<readonly Message[]>((resolve) => {
+      this.#run(() => this.#node.receive(messages, resolve));
+    });
+    return encodeMessages(replies);
+  }
+
+  /** `signal` aborts if the client hangs up, or if the Worker has waited long enough. */
+  async #call(body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    const { request, timeoutMs, forwarded, knownIndex, knownRecoveryTerm: recoveryTerm } = decodeCall(body);
+    const arrivedAt = Date.now();
+    const answer = await new Promise<Answer>((resolve) => {
+      const giveUp = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
+      // Only a read can wait for long.
+      if (request.kind === "query") signal.addEventListener("abort", () => this.#run(giveUp));
+    });
+    const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
+    const line = servedLine(request, answer, service);
+    if (line !== null) console.log(line);
+    const members = knownIndex === null ? null : this.#node.membersAfter({ recoveryTerm, index: knownIndex });
+    return encodeReply({ answer, members, arrivedAt });
+  }
+
+  #prepare(sent: Identity): Response {
+    const name = `${sent.cluster}/${sent.id}`;
+    if (this.ctx.id.name !== undefined && this.ctx.id.name !== name)
+      return new Response(null, { status: 400 });
+    return Response.json(this.#run(() => this.#node.prepare(sent)));
+  }
+
+  /** The caller asks again if the object starts again. */
+  async #learn(deletion: Deletion): Promise<Response> {
+    await this.#restartAfter(this.#deletable.learn(deletion));
+    return new Response(null);
+  }
+
+  /** So that nothing is left of what it was doing, the object starts again if the cluster was deleted, or taken back. */
+  async #restartAfter(learning: Promise<boolean>): Promise<void> {
+    if (await learning) this.ctx.abort("the cluster was deleted, or taken back");
+  }
+
+  #abort(): Response {
+    if (this.env.LOCAL !== "on") return new Response(null, { status: 404 });
+    this.ctx.abort("a crash was asked for");
+    return new Response(null);
+  }
+
+  /**
+   * After an exception, memory and disk may differ. So the object is dropped, waiting callers learn that their outcome
+   * is unknown, and the next event starts a new object from storage.
+   */
+  #run<T>(body: () => T): T {
+    try {
+      const result = body();
+      this.#sockets?.settled();
+      return result;
+    } catch (error) {
+      this.#stop(error);
+      throw error;
+    }
+  }
+
+  #stop(error: unknown): void {
+    console.error("the node stops and starts again:", error);
+    if (isFullError(error)) endedFull.add(this.ctx.id.toString());
+    if (accountLimitIn(error) !== undefined) stoppedByLimit.add(this.ctx.id.toString());
+    this.ctx.abort(String(error));
+  }
+}
+
+/** Answers a request. Short bodies travel in the headers, both ways: see `inHeaders`. */
+async function exchange(
+  request: Request,
+  answer: (body: Uint8Array) => Promise<Uint8Array>,
+): Promise<Response> {
+  const body = await answer(bodyInHeaders(request) ?? new Uint8Array(await request.arrayBuffer()));
+  const headers = inHeaders(body);
+  return headers === null ? new Response(body) : new Response(null, { headers });
+}

@@ -1,0 +1,165 @@
+import type { Message } from "../../raft/messages.ts";
+import type { RaftTrace } from "../../raft/trace.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+import type { Ballast } from "../../storage/database.ts";
+import { askNode, linkTo, type NodeLink, sendMessages } from "../../transport/calls.ts";
+import { NewsLink } from "../../transport/deliverer.ts";
+import type { Answer, Request } from "../../transport/protocol.ts";
+import { Clock, Deadlines } from "../../transport/time.ts";
+import { TransportError } from "../../transport/transport-error.ts";
+import { Bucket } from "../archive/bucket.ts";
+import type { Host } from "../host.ts";
+import { type Bill, RoundTrips } from "../measures.ts";
+import type { Node } from "../node.ts";
+import type { Alarm } from "./alarm.ts";
+
+/** What the host needs from its object. */
+export interface ObjectParts {
+  readonly storage: Storage;
+  readonly ballast: Ballast;
+  readonly alarm: Alarm;
+  readonly bill: Bill;
+  readonly nodes: DurableObjectNamespace;
+  readonly deliverers: DurableObjectNamespace;
+  /** For archived records; null: there is no archive. */
+  readonly bucket: R2Bucket | null;
+  /** Resolves once all writes so far are durable. */
+  sync(): Promise<void>;
+  /** How long a peer may take to answer messages, ms. */
+  readonly messageTimeoutMs: number;
+  node(): Node;
+  /** Receives the events of consensus; null: the trace is off. */
+  readonly trace: RaftTrace | null;
+  /** Runs an input from outside. If it throws, the object is dropped. */
+  guard(run: () => void): void;
+}
+
+/** How long the timer of the deadlines may keep an idle object awake, ms. */
+const lingerMs = 100;
+
+/**
+ * What the names of a cluster's objects in the archive begin with. Ids of another deployment's objects differ, so two can share a
+ * bucket, even if both have a cluster of this name.
+ */
+export const archivePrefix = (nodes: DurableObjectNamespace, cluster: string): string =>
+  `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
+
+/** The world around a node in a Durable Object, whose output gate holds back what must not leave too early. */
+export class ObjectHost implements Host {
+  readonly storage: Storage;
+  readonly ballast: Ballast;
+  readonly archive: Bucket | null;
+  readonly trace: RaftTrace | null;
+  readonly roundTrips = new RoundTrips();
+  readonly #around: ObjectParts;
+  readonly #deadlines: Deadlines;
+  readonly #links = new Map<NodeId, NodeLink>();
+  #news: NewsLink | null = null;
+
+  constructor(around: ObjectParts) {
+    const clock = new Clock(() => this.now());
+    this.#deadlines = new Deadlines(() => clock.now(), lingerMs);
+    this.storage = around.storage;
+    this.ballast = around.ballast;
+    this.archive = around.bucket && this.#openBucket(around.bucket, around);
+    this.trace = around.trace;
+    this.#around = around;
+  }
+
+  #openBucket(bucket: R2Bucket, { nodes, guard, bill }: ObjectParts): Bucket {
+    const prefix = (): string => archivePrefix(nodes, this.#cluster());
+    const { after } = this.#deadlines;
+    return new Bucket({ bucket, prefix, after, guard, until: (work) => bill.until(work) });
+  }
+
+  now(): number {
+    return Date.now();
+  }
+
+  random(): number {
+    return Math.random();
+  }
+
+  send(to: NodeId, messages: readonly Message[]): void {
+    const { messageTimeoutMs, guard, node, bill } = this.#around;
+    const isKept = this.#links.has(to);
+    const sentAt = this.now();
+    bill.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
+      (answers) => {
+        this.roundTrips.answered(to, this.now() - sentAt);
+        guard(() => node().receive(answers, () => {}));
+      },
+      (error: unknown) => {
+        this.#links.delete(to);
+        // The peer may be well, and it does no harm if messages come twice.
+        if (isKept && error instanceof TransportError && error.linkBroke) {
+          this.send(to, messages);
+          return;
+        }
+        this.roundTrips.lost(to);
+        guard(() => node().unreachable(to));
+      },
+    );
+  }
+
+  forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
+    const { guard, bill } = this.#around;
+    const options = { timeoutMs, forwarded: true, knownIndex: null, knownRecoveryTerm: 0 };
+    bill.until(askNode(this.#linkTo(to), request, options)).then(
+      (reply) => guard(() => answer(reply.answer)),
+      () => guard(() => answer(null)),
+    );
+  }
+
+  tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
+    const { deliverers, guard } = this.#around;
+    this.#news ??= new NewsLink(deliverers, this.#cluster());
+    this.#news.tell(names).then(
+      () => guard(() => heard(true)),
+      () => guard(() => heard(false)),
+    );
+  }
+
+  sync(done: () => void): void {
+    const { sync, guard } = this.#around;
+    sync().then(
+      () => guard(done),
+      (error: unknown) =>
+        guard(() => {
+          throw error;
+        }),
+    );
+  }
+
+  wakeAt(at: number): void {
+    this.#around.alarm.ensure(at, this.now());
+  }
+
+  after(ms: number, run: () => void): () => void {
+    return this.#deadlines.after(ms, () => this.#around.guard(run));
+  }
+
+  /**
+   * The link for messages is kept until one is lost. Peers call each other in turn, so new links would get ever deeper: see `NewsLink`.
+   * A kept link fails if the peer's object was reset meanwhile. Messages are then sent
+   * again, but the outcome of a request would be unknown, so each request has a link of its own.
+   */
+  #keptLink(to: NodeId): NodeLink {
+    const link = this.#links.get(to) ?? this.#linkTo(to);
+    this.#links.set(to, link);
+    return link;
+  }
+
+  #linkTo(id: NodeId): NodeLink {
+    const { nodes, node } = this.#around;
+    const region = node().configuration?.regions[id] ?? "";
+    return linkTo(nodes, { cluster: this.#cluster(), id, region }, this.#deadlines.after);
+  }
+
+  #cluster(): string {
+    const { identity } = this.#around.node();
+    if (identity === null) throw new Error("a node of no cluster has no peers");
+    return identity.cluster;
+  }
+}

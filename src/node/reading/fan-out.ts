@@ -1,0 +1,299 @@
+import type { LogId } from "../../log/types.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
+import { advanced } from "../../soft-invariant.ts";
+import { isEnd } from "../../transport/answers.ts";
+import { costMs, type Pace, resultCostMs } from "../../transport/pace.ts";
+import type { QueryResult } from "../../transport/protocol.ts";
+import { PartsMissing } from "../archive/reading.ts";
+import type { Host } from "../host.ts";
+import type { Replica, Subscriber, TailEnd } from "./replica.ts";
+
+/** How subscribers are served. */
+export interface FanOutOptions {
+  /** The limits of one page, in records and bytes. It holds at least one batch, even a larger one. */
+  readonly pageRecords: number;
+  readonly pageBytes: number;
+  /** A round ends once it has sent this many bytes, or up to a page more. Until then nothing of it leaves the memory. */
+  readonly roundBytes: number;
+  /** A subscriber that has given no credit for this long, while there was something to send, is dropped, ms. */
+  readonly stallMs: number;
+}
+
+/** Pages of one round, at most. */
+const roundPages = 64;
+/** Between two rounds the runtime has this long for other events, ms, after it has sent the pages of the first. */
+const pauseMs = 2;
+/** A round in the turn of a tenant ends once it has cost this much, ms. */
+const turnMs = 2;
+
+/** Pages of so many places are kept from one round to the next. */
+const placesMax = 16;
+/** None are kept after a round that sent more bytes than this, because each page keeps the text that was made of it. */
+const keptBytesMax = 4_194_304;
+
+/** The pages and bytes that a round has sent so far, and what that has cost. */
+interface Sent {
+  pages: number;
+  bytes: number;
+  costMs: number;
+}
+
+/**
+ * All subscribers of logs at one node. Those that are due get a page each, which is read once for all at the same place.
+ *
+ * They are served in small rounds. A timer starts the next, and rings only once the runtime has sent the pages of the last
+ * and served the events that came meanwhile: appends go before tails. So subscribers take what the runtime has left, and
+ * if that is little, more records gather for a page.
+ *
+ * Without new records nothing is pending, so an idle object may lose its memory; then its subscribers join again.
+ */
+export class FanOut {
+  readonly #replica: () => Replica | null;
+  readonly #host: Pick<Host, "now" | "after">;
+  readonly #options: FanOutOptions;
+  readonly #byLog = new Map<LogId, Set<Subscriber>>();
+  /** Subscribers that may have something to get, in the order in which they are served. */
+  readonly #due = new Set<Subscriber>();
+  /** Due subscribers of the tenants that have used their share of the node's time. Each set waits for one turn. */
+  readonly #paced = new Map<string, Set<Subscriber>>();
+  /** Subscribers that wait for a later index than this node has. */
+  readonly #ahead = new Set<Subscriber>();
+  /** Subscribers that wait for the archive. */
+  readonly #fetching = new Set<Subscriber>();
+  /** The readable index up to which they were notified. */
+  #toldIndex: Index = toIndex(0);
+  /** The pages that were read as of an index, by place. */
+  readonly #pages = new Map<string, QueryResult | null>();
+  #pagesIndex: Index = toIndex(0);
+  #roundAt = 0;
+  #isWaiting = false;
+
+  constructor(replica: () => Replica | null, host: Pick<Host, "now" | "after">, options: FanOutOptions) {
+    this.#replica = replica;
+    this.#host = host;
+    this.#options = options;
+  }
+
+  get hasSubscribers(): boolean {
+    return this.#byLog.size > 0;
+  }
+
+  /** Adds a subscriber, or puts it behind all that are due. It is served from the next `settled` on. */
+  join(subscriber: Subscriber): void {
+    const { log } = subscriber.position;
+    const others = this.#byLog.get(log) ?? new Set();
+    this.#byLog.set(log, others.add(subscriber));
+    this.#paced.get(subscriber.tenant)?.delete(subscriber);
+    this.#due.delete(subscriber);
+    this.#due.add(subscriber);
+  }
+
+  leave(subscriber: Subscriber): void {
+    const { log } = subscriber.position;
+    const others = this.#byLog.get(log);
+    others?.delete(subscriber);
+    if (others?.size === 0) this.#byLog.delete(log);
+    this.#due.delete(subscriber);
+    this.#paced.get(subscriber.tenant)?.delete(subscriber);
+    this.#ahead.delete(subscriber);
+    this.#fetching.delete(subscriber);
+  }
+
+  /** Gives `bytes` of credit, used from the next `settled` on. */
+  grant(subscriber: Subscriber, bytes: number): void {
+    const { position } = subscriber;
+    subscriber.move({ ...position, credit: position.credit + bytes, stalledAt: null });
+    this.#due.add(subscriber);
+  }
+
+  /** To be called after every event at this node: more may be committed. */
+  settled(): void {
+    const replica = this.#replica();
+    const index = replica?.readableIndex ?? null;
+    if (replica === null || index === null) return;
+    if (this.#byLog.size > 0 && index !== this.#toldIndex)
+      this.#wake(replica.changed(this.#toldIndex, index));
+    this.#toldIndex = advanced(this.#toldIndex, index, "the index that tails know");
+    this.#goOn();
+  }
+
+  /**
+   * Makes the subscribers of changed logs due (null: any log may have changed), and those that waited for a later
+   * index.
+   */
+  #wake(changed: readonly LogId[] | null): void {
+    for (const log of changed ?? this.#byLog.keys()) {
+      // A subscriber that waits for its tenant's turn gets the news then. To move it again would be work that no tenant pays for.
+      for (const subscriber of this.#byLog.get(log) ?? [])
+        if (this.#paced.get(subscriber.tenant)?.has(subscriber) !== true) this.#due.add(subscriber);
+    }
+    for (const subscriber of this.#ahead) this.#due.add(subscriber);
+    this.#ahead.clear();
+  }
+
+  /** Runs the next round, now or when the pause after the last one is over. */
+  #goOn(): void {
+    const replica = this.#replica();
+    const index = replica?.readableIndex ?? null;
+    if (replica === null || index === null || this.#due.size === 0 || this.#isWaiting) return;
+    // Never longer than the pause, even if the clock was set back.
+    const waitMs = pauseMs - Math.max(0, this.#host.now() - this.#roundAt);
+    if (waitMs > 0) {
+      this.#wait(waitMs);
+      return;
+    }
+    if (this.#round(this.#due, replica, index) > 0) this.#roundAt = this.#host.now();
+    this.#goOn();
+  }
+
+  /** Returns the number of pages. A subscriber that needs another one is due after those that got none. */
+  #round(due: Set<Subscriber>, replica: Replica, index: Index): number {
+    if (index !== this.#pagesIndex || this.#pages.size > placesMax) this.#pages.clear();
+    this.#pagesIndex = index;
+    const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
+    const { pace } = replica;
+    const hasTurn = due !== this.#due;
+    for (const subscriber of due) {
+      if (sent.pages >= roundPages || sent.bytes >= this.#options.roundBytes) break;
+      if (hasTurn && sent.costMs >= turnMs) break;
+      due.delete(subscriber);
+      if (hasTurn || !pace.mustWait(subscriber.tenant)) this.#serve(subscriber, replica, index, sent);
+      else this.#pacedOf(subscriber.tenant, pace).add(subscriber);
+    }
+    const isDone = due.size === 0 && (hasTurn || this.#paced.size === 0);
+    if (isDone || sent.bytes > keptBytesMax) this.#pages.clear();
+    return sent.pages;
+  }
+
+  #serve(subscriber: Subscriber, replica: Replica, index: Index, sent: Sent): void {
+    const { bytes } = sent;
+    if (this.#mayRead(subscriber, replica, index)) {
+      const page = this.#page(subscriber, replica, index);
+      if (page instanceof PartsMissing) this.#fetch(subscriber, replica, page);
+      else this.#give(subscriber, page, sent);
+    }
+    const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
+    sent.costMs += ms;
+    replica.pace.charge(subscriber.tenant, ms);
+  }
+
+  /** The subscribers of a tenant that wait. They get one round in each turn, so the tenant's requests come in between. */
+  #pacedOf(tenant: string, pace: Pace): Set<Subscriber> {
+    const known = this.#paced.get(tenant);
+    if (known !== undefined) return known;
+    const paced = new Set<Subscriber>();
+    const turn = (): void => {
+      const replica = this.#replica();
+      const index = replica?.readableIndex ?? null;
+      if (replica !== null && index !== null) this.#round(paced, replica, index);
+      else for (const subscriber of paced) this.join(subscriber);
+      if (paced.size > 0) pace.wait(tenant, turn);
+      else this.#paced.delete(tenant);
+      this.#goOn();
+    };
+    pace.wait(tenant, turn);
+    this.#paced.set(tenant, paced);
+    return paced;
+  }
+
+  /** The timer rings late if the runtime is still at work on the last round, or on other events. */
+  #wait(ms: number): void {
+    this.#isWaiting = true;
+    this.#host.after(ms, () => {
+      this.#isWaiting = false;
+      this.#roundAt = 0;
+      this.#goOn();
+    });
+  }
+
+  /** Whether it may be sent a page now. */
+  #mayRead(subscriber: Subscriber, replica: Replica, index: Index): boolean {
+    const { position } = subscriber;
+    const isAhead = position.minIndex > index;
+    if (!isAhead && subscriber.credit > 0) return true;
+    if (isAhead) this.#ahead.add(subscriber);
+    else if (position.stalledAt !== null || replica.hasNews(position, index))
+      for (const other of subscriber.heldUpBy) this.#stall(other);
+    return false;
+  }
+
+  /**
+   * The time without credit is checked only when there is news for the subscriber, so no timer keeps the object awake.
+   */
+  #stall(subscriber: Subscriber): void {
+    const { position } = subscriber;
+    const now = this.#host.now();
+    if (position.stalledAt === null) subscriber.move({ ...position, stalledAt: now });
+    else if (now - position.stalledAt >= this.#options.stallMs) this.#end(subscriber, { kind: "dropped" });
+  }
+
+  /** The next page of a subscriber. It is read once for all at the same place. */
+  #page({ position, tenant }: Subscriber, replica: Replica, index: Index): QueryResult | PartsMissing | null {
+    const { name, log, next: seq } = position;
+    const place = `${log}:${seq}`;
+    const before = this.#pages.get(place);
+    if (before !== undefined) return before;
+    const { pageRecords: recordsMax, pageBytes: bytesMax } = this.#options;
+    const from = { at: "seq", seq } as const;
+    const page = replica.page({ name, from, until: null, recordsMax, bytesMax }, index);
+    if (page instanceof PartsMissing) return page;
+    if (page !== null) replica.pace.charge(tenant, resultCostMs(page));
+    this.#pages.set(place, page);
+    return page;
+  }
+
+  /** The next records of a subscriber are archived. It is due again once they are here. */
+  #fetch(subscriber: Subscriber, replica: Replica, missing: PartsMissing): void {
+    if (this.#fetching.has(subscriber)) return;
+    this.#fetching.add(subscriber);
+    replica.fetch(missing, {
+      tenant: subscriber.tenant,
+      isWaiting: () => this.#fetching.has(subscriber),
+      done: (isThere, hasPaid) => {
+        if (!this.#fetching.delete(subscriber)) return;
+        const index = replica.readableIndex;
+        if (!isThere) this.#end(subscriber, { kind: "unreadable" });
+        else if (hasPaid && index !== null && replica.pace.mustWait(subscriber.tenant))
+          this.#round(new Set([subscriber]), replica, index);
+        else this.#due.add(subscriber);
+        if (!this.#isWaiting) this.#wait(0);
+      },
+    });
+  }
+
+  #give(subscriber: Subscriber, result: QueryResult | null, sent: Sent): void {
+    const { position } = subscriber;
+    const why = endBefore(subscriber, result);
+    if (why !== null || result?.kind !== "page") {
+      this.#end(subscriber, why ?? { kind: "deleted" });
+      return;
+    }
+    const hasRecords = result.next > position.next;
+    if (hasRecords) {
+      const bytes = subscriber.send(result);
+      sent.pages += 1;
+      sent.bytes += bytes;
+      subscriber.move({ ...position, credit: position.credit - bytes, next: result.next, stalledAt: null });
+    }
+    // It may have left just now, and others with it, if its connection was lost or ended.
+    if (!this.#isHere(subscriber)) return;
+    if (isEnd(result)) this.#end(subscriber, { kind: "closed" });
+    else if (hasRecords && !result.complete) this.#due.add(subscriber);
+  }
+
+  #isHere(subscriber: Subscriber): boolean {
+    return this.#byLog.get(subscriber.position.log)?.has(subscriber) === true;
+  }
+
+  #end(subscriber: Subscriber, why: TailEnd): void {
+    this.leave(subscriber);
+    subscriber.end(why);
+  }
+}
+
+/** Why the subscriber can't get more records; null: it can. */
+function endBefore({ position }: Subscriber, result: QueryResult | null): TailEnd | null {
+  if (result === null) return { kind: "unreadable" };
+  if (result.kind !== "page" || result.log !== position.log) return { kind: "deleted" };
+  return result.earliest > position.next ? { kind: "trimmed", earliest: result.earliest } : null;
+}

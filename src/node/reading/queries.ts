@@ -1,0 +1,284 @@
+import { storedQuotas } from "../../log/documents.ts";
+import { decodeLogEntry } from "../../log/entry-codec.ts";
+import { isIncomplete } from "../../log/state.ts";
+import type { Span } from "../../log/sweep.ts";
+import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
+import { firstNeeded, isHeld, type Life, type LogView } from "../../log/view.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
+import type { DocumentRange, LogHead, Storage } from "../../storage/contract.ts";
+import { toStoredBatch } from "../../storage/row.ts";
+import type {
+  Archived,
+  ArchivedQuery,
+  Description,
+  Documents,
+  Exported,
+  ExportedBatch,
+  ExportQuery,
+  LogEnds,
+  Logs,
+  LogsQuery,
+  Page,
+  PageQuery,
+  PageStart,
+  Query,
+  QueryResult,
+  Rows,
+  RowsQuery,
+} from "../../transport/protocol.ts";
+import { Shelf } from "../archive/part-cache.ts";
+import { lost, PartsMissing, Reading } from "../archive/reading.ts";
+import { usageOf } from "../requests/quotas.ts";
+
+/** Names that are looked through for one answer. Meanwhile the node does nothing else. */
+const SCANNED_MAX = 2_000;
+
+/** Logs in one answer, for the same reason. */
+const LOGS_MAX = 200;
+
+/** Forks of one log that are looked at: the newest. */
+const FORKS_MAX = 1_000;
+
+/** For nodes without an archive. */
+const emptyShelf = new Shelf(null);
+
+/**
+ * Answers a query from a node's own rows, and from parts of volumes on the shelf, as of `upTo`. `PartsMissing` if more parts must be
+ * fetched first. Throws `StorageError` if this copy is damaged.
+ */
+export function resultOf(
+  query: Query,
+  storage: Storage,
+  upTo: Index,
+  shelf = emptyShelf,
+): QueryResult | PartsMissing {
+  try {
+    return evaluate(query, storage, upTo, shelf);
+  } catch (error) {
+    if (error instanceof PartsMissing) return error;
+    throw error;
+  }
+}
+
+/** As `resultOf`, but throws `PartsMissing`. */
+export function evaluate(query: Query, storage: Storage, upTo: Index, shelf = emptyShelf): QueryResult {
+  if (query.kind === "names") return { kind: "names", names: storage.names({ ...query, upTo }) };
+  if (query.kind === "rows") return rows(query, storage, upTo);
+  if (query.kind === "usage") return usageOf(query, storage, upTo);
+  if (query.kind === "quotas")
+    return { kind: "quotas", quotas: storedQuotas(query.tenant, storage.view(upTo)) };
+  const reading = new Reading(storage, shelf, upTo);
+  const { view } = reading;
+  if (query.kind === "archived") return archived(query, reading);
+  if (query.kind === "logs") return logs(query, view, storage, upTo);
+  if (query.kind === "ends") return { kind: "ends", ends: storage.heads(query.names, upTo).flatMap(endsOf) };
+  const newest = view.life(query.name);
+  if (newest === null) return { kind: "log-not-found" };
+  const life = asSeen(newest);
+  if (life.deleted) return { kind: isHeld(life.id, view) ? "log-gone" : "log-not-found" };
+  const { id: log } = life;
+  switch (query.kind) {
+    case "page":
+      return page(query, life, reading);
+    case "describe":
+      return describe({ life, tail: view.tail(log) });
+    case "documents":
+      return documentsIn({ ...query, log, upTo }, storage);
+    case "export":
+      return exported(query, life, reading);
+  }
+}
+
+/** A life as its readers see it: while it is brought back, it begins after its last gap. */
+function asSeen(life: Life): Life {
+  const denseFrom = life.state.restored?.denseFrom ?? null;
+  if (denseFrom === null || denseFrom <= life.state.earliest) return life;
+  return { ...life, state: { ...life.state, earliest: denseFrom } };
+}
+
+function documentsIn(range: DocumentRange, storage: Storage): Documents {
+  let removed = 0;
+  const documents = storage.documents({ ...range, onRemoved: () => removed++ });
+  return { kind: "documents", log: range.log, documents, ...(removed > 0 && { removed }) };
+}
+
+function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: Index): Rows {
+  const entries = storage.rows(toIndex(after + 1), upTo, bytesMax, countMax);
+  return { kind: "rows", entries, upTo: entries.at(-1)?.index ?? upTo, isArchived: storage.hasVolumes() };
+}
+
+function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading): Archived {
+  const first = toSeq(Math.max(from, firstNeeded(log, reading.view)));
+  if (first >= until) return { kind: "archived", entries: [], next: until };
+  const range = { log, from: first, until, recordsMax: Number.POSITIVE_INFINITY, bytesMax };
+  const entries = reading.entries(range, until);
+  return { kind: "archived", entries, next: toSeq(endOf(entries.map(toStoredBatch)) ?? until) };
+}
+
+/** No results for a log that does not exist, or is still being restored. */
+function endsOf({ life, tail }: LogHead): readonly LogEnds[] {
+  if (life.deleted || isIncomplete(life)) return [];
+  const { id: log, name, state } = life;
+  const { start, earliest, restored } = state;
+  return [{ name, log, start, fresh: restored?.until ?? start, earliest, tail: tail.seq }];
+}
+
+function describe({ life, tail: end }: LogHead): Description {
+  const { id: log, name, state } = life;
+  const { seq: tail, bytes, timestamp } = end;
+  return { kind: "description", name, log, tail, bytes: bytes - state.trimmedBytes, state, timestamp };
+}
+
+function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index): Logs {
+  const { prefix, after, forksOf } = query;
+  const limit = Math.min(query.limit, LOGS_MAX);
+  const contains = query.contains.toLowerCase();
+  const scanned =
+    forksOf === null
+      ? storage.names({ prefix, after, limit: contains === "" ? limit : SCANNED_MAX, upTo })
+      : forkNames(forksOf, view, storage, upTo).filter(
+          (name) => name.startsWith(prefix) && name > (after ?? ""),
+        );
+  const names = scanned.filter((name) => name.toLowerCase().includes(contains)).slice(0, limit);
+  const isCut = names.length === limit || (forksOf === null && scanned.length === SCANNED_MAX);
+  const next = (names.length === limit ? names : scanned).at(-1) ?? null;
+  const heads = storage.heads(names, upTo).map(({ life, tail }) => ({ life: asSeen(life), tail }));
+  return { kind: "logs", logs: heads.map(describe), next: isCut ? next : null };
+}
+
+/** The names of the newest forks of a log, in order. */
+function forkNames(source: string, view: LogView, storage: Storage, upTo: Index): readonly string[] {
+  const life = view.life(source);
+  return life === null ? [] : storage.forkNames(life.id, FORKS_MAX, upTo);
+}
+
+function page(query: PageQuery, life: Life, reading: Reading): Page {
+  const { view } = reading;
+  const { id: log, state } = life;
+  const { seq: tail, timestamp } = view.tail(log);
+  const { earliest } = state;
+  const end = Math.min(query.until ?? tail, tail);
+  const from = toSeq(firstSeq(query.from, life, tail, reading));
+  const { recordsMax, bytesMax } = query;
+  const batches = readSpans(reading, spansOf(life, view, from, end), { recordsMax, bytesMax });
+  const next = toSeq(Math.min(endOf(batches) ?? from, from + recordsMax));
+  const positions = { from, next, tail, earliest, complete: next >= end };
+  return { kind: "page", log, ...positions, batches, state, timestamp };
+}
+
+/** The records of an exported page. Each line repeats its producer, so it can be hundreds of times as large as its record. */
+const exportedRecordsMax = 5_000;
+
+/** Reads from one life at a time: for a fork, first from its source. */
+function exported(query: ExportQuery, life: Life, reading: Reading): Exported {
+  const { view } = reading;
+  const { id: log, state } = life;
+  const { seq: tail } = view.tail(log);
+  const from = toSeq(Math.max(query.from, state.earliest));
+  const [span] = spansOf(life, view, from, tail);
+  const none = { kind: "exported", log, from, next: tail, tail, batches: [] } as const;
+  if (span === undefined) return none;
+  const bounds = { recordsMax: exportedRecordsMax, bytesMax: query.bytesMax };
+  const range = { log: span.log, from, until: toSeq(span.until), ...bounds };
+  const batches = reading.entries(range, span.archived).map((entry): ExportedBatch => {
+    const logged = decodeLogEntry(entry.data);
+    const producer = span.log === log && "producer" in logged ? logged.producer : null;
+    return { ...toStoredBatch(entry), producer };
+  });
+  return {
+    ...none,
+    next: toSeq(Math.min(endOf(batches) ?? span.until, span.until, from + exportedRecordsMax)),
+    batches,
+  };
+}
+
+function firstSeq(from: PageStart, life: Life, tail: number, reading: Reading): number {
+  const { earliest } = life.state;
+  switch (from.at) {
+    case "seq":
+      return Math.max(from.seq, earliest);
+    case "earliest":
+      return earliest;
+    case "tail":
+      return tail;
+    case "last":
+      return Math.max(earliest, tail - from.count);
+    case "time":
+      return seekTime(spansOf(life, reading.view, earliest, tail), reading, from.timestamp) ?? tail;
+  }
+}
+
+/** Records of one life. Those before `archived` are in volumes. */
+interface HeldSpan extends Span {
+  readonly archived: number;
+}
+
+/** The logs that hold the records [from, until) of a log: for a fork, partly its sources. In order, and none empty. */
+function spansOf({ id, state }: Life, view: LogView, from: number, until: number): readonly HeldSpan[] {
+  const parts = [...(state.fork?.lineage ?? []), { log: id, until }];
+  const spans = parts.map((part, at) => ({
+    log: part.log,
+    from: Math.max(from, parts[at - 1]?.until ?? 0),
+    until: Math.min(until, part.until),
+  }));
+  return spans
+    .filter((span) => span.from < span.until)
+    .map((span) => ({
+      ...span,
+      archived: (span.log === id ? state : view.lifeOf(span.log)?.state)?.archived ?? 0,
+    }));
+}
+
+/** The first record of several consecutive spans that was appended at this time or later. */
+function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: number): Seq | null {
+  for (const span of spans) {
+    const found = reading.seekTime(span, timestamp, span.archived);
+    if (found < span.until) return found;
+  }
+  return null;
+}
+
+interface PageBounds {
+  readonly recordsMax: number;
+  readonly bytesMax: number;
+}
+
+/** Batches from several consecutive spans, cut at the end of each. At least one, if there is one. */
+function readSpans(reading: Reading, spans: readonly HeldSpan[], room: PageBounds): readonly StoredBatch[] {
+  const batches: StoredBatch[] = [];
+  let { recordsMax, bytesMax } = room;
+  for (const { log, from, until, archived } of spans) {
+    if (recordsMax <= 0 || bytesMax <= 0) break;
+    const range = { log, from: toSeq(from), until: toSeq(until), recordsMax, bytesMax };
+    const found = reading.batches(range, archived).map((batch) => cutAt(until, batch));
+    requireDense(log, from, found);
+    batches.push(...found);
+    const covered = endOf(found) ?? from;
+    recordsMax -= covered - from;
+    bytesMax -= found.reduce((sum, { records }) => sum + records.length, 0);
+    if (covered < until) break;
+  }
+  return batches;
+}
+
+/** A row is found by its columns. If those are damaged, a reader must not take the gap for the log. Throws `StorageError`. */
+function requireDense(log: LogId, from: number, batches: readonly StoredBatch[]): void {
+  let next = from;
+  for (const { start, count } of batches) {
+    if (start > next) throw lost(log, next);
+    next = start + count;
+  }
+  if (batches.length === 0) throw lost(log, from);
+}
+
+/** Records that a source appended after the fork do not belong to the fork. */
+function cutAt(until: number, batch: StoredBatch): StoredBatch {
+  const count = Math.min(batch.count, until - batch.start);
+  return count === batch.count ? batch : { ...batch, count };
+}
+
+/** The position after the last record; null if there is none. */
+function endOf(batches: readonly StoredBatch[]): number | null {
+  const last = batches.at(-1);
+  return last === undefined ? null : last.start + last.count;
+}

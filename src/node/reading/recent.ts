@@ -1,0 +1,192 @@
+import { type AppendEntry, type LogEntry, type LogId, toSeq, type Volume } from "../../log/types.ts";
+import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../../log/view.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Persist } from "../../raft/ready.ts";
+import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
+import { bytesRoom, type Storage, takeWithin } from "../../storage/contract.ts";
+import type { Scrubber } from "../chores/scrubber.ts";
+
+/** Bytes of entries kept in memory. A peer that is further behind is served from storage. */
+const bytesMax = 1_048_576;
+
+/**
+ * The end of the log in memory, because the entries that were just written are sent to each peer next. Bounded in
+ * bytes, however long the log is. Older entries are read from storage.
+ */
+export class RecentEntries implements LogReader {
+  readonly #storage: LogReader;
+  readonly #intact: Scrubber["intact"];
+  #entries: Entry[] = [];
+  #bytes = 0;
+
+  constructor(storage: LogReader, intact: Scrubber["intact"]) {
+    this.#storage = storage;
+    this.#intact = intact;
+  }
+
+  /** Called with each write to storage. */
+  written({ truncateFrom, snapshot, append }: Persist): void {
+    if (truncateFrom !== null) this.#keep(this.#entries.filter(({ index }) => index < truncateFrom));
+    // The kept entries have no gaps.
+    if (snapshot !== null) this.#keep(this.#entries.filter(({ index }) => index > snapshot.mark.index));
+    for (const entry of append) {
+      this.#entries.push(entry);
+      this.#bytes += entry.data.byteLength;
+    }
+    if (this.#bytes > bytesMax) this.#keep(newestWithin(this.#entries, bytesMax / 2));
+  }
+
+  term(index: Index): Term | null {
+    return this.#at(index)?.term ?? this.#storage.term(index);
+  }
+
+  entries(from: Index, to: Index, limit: number): readonly Entry[] | null {
+    const first = this.#entries[0];
+    if (first === undefined || from < first.index)
+      return this.#intact(() => this.#storage.entries(from, to, limit));
+    const range = this.#entries.slice(from - first.index, to - first.index + 1);
+    return takeWithin(range, bytesRoom(limit), ({ data }) => ({ records: 0, bytes: data.byteLength }));
+  }
+
+  rows(from: Index, to: Index, limit: number, countMax: number): readonly Entry[] | null {
+    return this.#intact(() => this.#storage.rows(from, to, limit, countMax));
+  }
+
+  configuration(upTo: Index): Entry | null {
+    return this.#storage.configuration(upTo);
+  }
+
+  #at(index: Index): Entry | undefined {
+    const first = this.#entries[0];
+    return first === undefined || index < first.index ? undefined : this.#entries[index - first.index];
+  }
+
+  #keep(entries: Entry[]): void {
+    this.#entries = entries;
+    this.#bytes = entries.reduce((sum, { data }) => sum + data.byteLength, 0);
+  }
+}
+
+/** As many of the last entries as fit into `limit` bytes. */
+function newestWithin(entries: readonly Entry[], limit: number): Entry[] {
+  let bytes = 0;
+  const cut = entries.findLastIndex(({ data }) => {
+    bytes += data.byteLength;
+    return bytes > limit;
+  });
+  return entries.slice(cut + 1);
+}
+
+/** Logs, and producers, that are remembered. Beyond that it begins again. */
+const rememberedMax = 2_000;
+
+/**
+ * The logs after all entries of the leader, for its decisions. What the last decisions needed is remembered, so that most
+ * appends read no rows. That is right as long as this node leads: then only its own decisions change a log. All else is read
+ * from the rows, which stay the truth.
+ */
+export class RecentLogs implements LogView {
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  /** The term in which it was learned. A node leads a term only once. */
+  #term: Term = 0;
+  readonly #lives = new Map<string, Life>();
+  readonly #tails = new Map<LogId, Tail>();
+  /** The newest batch of each producer, by its log and id. */
+  readonly #batches = new Map<string, ProducerBatch>();
+
+  constructor(raft: Raft, storage: Storage) {
+    this.#raft = raft;
+    this.#storage = storage;
+  }
+
+  life(name: string): Life | null {
+    return this.#recall(this.#lives, name, () => this.#rows.life(name));
+  }
+
+  tail(log: LogId): Tail {
+    return this.#recall(this.#tails, log, () => this.#rows.tail(log));
+  }
+
+  lastBatch(log: LogId, producer: string): ProducerBatch | null {
+    return this.#recall(this.#batches, keyOf(log, producer), () => this.#rows.lastBatch(log, producer));
+  }
+
+  lifeOf(log: LogId): Life | null {
+    return this.#rows.lifeOf(log);
+  }
+
+  forksOf(log: LogId): readonly LogId[] {
+    return this.#rows.forksOf(log);
+  }
+
+  batchAt(log: LogId, seq: number): BatchMark | null {
+    return this.#rows.batchAt(log, seq);
+  }
+
+  volumes(log: LogId, from: number, limit: number): readonly Volume[] {
+    return this.#rows.volumes(log, from, limit);
+  }
+
+  batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null {
+    return this.#rows.batch(log, producer, epoch, seq);
+  }
+
+  document(log: LogId, key: string): Document | null {
+    return this.#rows.document(log, key);
+  }
+
+  documentChangedAt(log: LogId, key: string): number {
+    return this.#rows.documentChangedAt(log, key);
+  }
+
+  /** The leader has proposed an entry. What an append does to its log is known; any other change is read from its row. */
+  proposed(entry: LogEntry, index: Index, term: Term): void {
+    if (entry.kind === "append") this.#appended(entry, index, term);
+    else this.#changed(entry);
+  }
+
+  #appended(
+    { log, start, count, timestamp, producer, ...entry }: AppendEntry,
+    index: Index,
+    term: Term,
+  ): void {
+    const bytes = entry.bytes + entry.records.length;
+    this.#tails.set(log, { seq: toSeq(start + count), bytes, timestamp });
+    if (producer === null) return;
+    const { id, epoch, seq } = producer;
+    this.#batches.set(keyOf(log, id), { index, term, epoch, seq, start, count, timestamp });
+  }
+
+  #changed(entry: Exclude<LogEntry, AppendEntry>): void {
+    if ("name" in entry) this.#lives.delete(entry.name);
+    if ("log" in entry) this.#tails.delete(entry.log);
+    if (entry.kind === "alter" && entry.producer !== null)
+      this.#batches.delete(keyOf(entry.log, entry.producer.id));
+  }
+
+  /** Rows were removed, or changed by other means. */
+  forget(): void {
+    this.#lives.clear();
+    this.#tails.clear();
+    this.#batches.clear();
+  }
+
+  get #rows(): LogView {
+    return this.#storage.view(this.#raft.state.lastIndex);
+  }
+
+  #recall<K, V>(known: Map<K, V>, key: K, read: () => V): V {
+    const { currentTerm } = this.#raft.state;
+    if (currentTerm !== this.#term) this.forget();
+    this.#term = currentTerm;
+    const before = known.get(key);
+    if (before !== undefined) return before;
+    const found = read();
+    if (known.size >= rememberedMax) this.forget();
+    if (found !== null) known.set(key, found);
+    return found;
+  }
+}
+
+const keyOf = (log: LogId, producer: string): string => `${log}:${producer}`;

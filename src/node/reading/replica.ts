@@ -1,0 +1,122 @@
+import type { LogId, Seq } from "../../log/types.ts";
+import { isMember } from "../../raft/configuration.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Index } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+import type { Pace } from "../../transport/pace.ts";
+import type { Page, PageQuery, Query, QueryResult } from "../../transport/protocol.ts";
+import type { PartsReader, Shelf } from "../archive/part-cache.ts";
+import type { PartsMissing } from "../archive/reading.ts";
+import type { Scrubber } from "../chores/scrubber.ts";
+import { resultOf } from "./queries.ts";
+
+/** Reads that a member can serve at once from its own rows. */
+export class Replica {
+  /** Shares the node's time between those who read here. */
+  readonly pace: Pace;
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  readonly #shelf: Shelf;
+  readonly #scrubber: Scrubber;
+
+  constructor(raft: Raft, storage: Storage, shelf: Shelf, scrubber: Scrubber, pace: Pace) {
+    this.pace = pace;
+    this.#raft = raft;
+    this.#storage = storage;
+    this.#shelf = shelf;
+    this.#scrubber = scrubber;
+  }
+
+  /** Whether it was removed, and so does not learn of new commits. */
+  get isOut(): boolean {
+    const { role, configuration, id, isRemoved } = this.#raft.state;
+    return isRemoved || (role.name !== "leader" && !isMember(configuration, id));
+  }
+
+  /**
+   * All up to this index is committed and can be read. Null if the node has just started and knows no commit yet (there
+   * is always more than the snapshot, because compaction leaves the last entries), or if it holds half of a snapshot.
+   */
+  get readableIndex(): Index | null {
+    const { commitIndex, snapshot } = this.#raft.state;
+    const isKnown = commitIndex > snapshot.index && commitIndex >= snapshot.readableIndex;
+    return isKnown ? commitIndex : null;
+  }
+
+  /** The logs that entries in (after, upTo] changed; null: any, because a snapshot came in. */
+  changed(after: Index, upTo: Index): readonly LogId[] | null {
+    return after < this.#raft.state.snapshot.index ? null : this.#storage.touched(after, upTo);
+  }
+
+  /**
+   * Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log.
+   */
+  hasNews({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
+    const view = this.#storage.view(upTo);
+    const life = view.life(name);
+    const isOver = life === null || life.id !== log || life.deleted || life.state.closed;
+    return isOver || view.tail(log).seq > next;
+  }
+
+  /** As `result`. */
+  page(query: Omit<PageQuery, "kind" | "waitMs">, upTo: Index): QueryResult | PartsMissing | null {
+    return this.result({ kind: "page", ...query, waitMs: 0 }, upTo);
+  }
+
+  /**
+   * Answers a query from the rows here, and from parts of volumes on the shelf, as of `upTo`, a readable index. Null if this copy is
+   * damaged, which concerns only this query. If parts of volumes are missing, `fetch` them first.
+   */
+  result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
+    return this.#scrubber.intact(() => resultOf(query, this.#storage, upTo, this.#shelf));
+  }
+
+  /** As `Shelf.fetch`. */
+  fetch({ places }: PartsMissing, reader: PartsReader): void {
+    this.#shelf.fetch(places, reader);
+  }
+}
+
+/** How far a subscriber of a log has come. Plain data, because it outlives the object's memory. */
+export interface TailPosition {
+  readonly name: string;
+  /** The life of the log that is followed. */
+  readonly log: LogId;
+  /** The next record that is wanted. */
+  readonly next: Seq;
+  /** Bytes that may still be sent, as `Subscriber.send` counts them; below 0 if the last page was larger. */
+  readonly credit: number;
+  /** The log can be read here only once this index is committed here. */
+  readonly minIndex: Index;
+  /** Since when something waits for its credit, ms since the epoch; null: nothing does. */
+  readonly stalledAt: number | null;
+}
+
+/** Why a tail ends. */
+export type TailEnd =
+  /** All records of a closed log were sent. */
+  | { readonly kind: "closed" }
+  | { readonly kind: "deleted" }
+  /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
+  | { readonly kind: "trimmed"; readonly earliest: Seq }
+  /** It had no credit for too long. */
+  | { readonly kind: "dropped" }
+  /** This node's copy is damaged. Another node's copy may be intact. */
+  | { readonly kind: "unreadable" };
+
+/** A reader that follows a log. */
+export interface Subscriber {
+  /** Whose share of the node's time it takes. */
+  readonly tenant: string;
+  readonly position: TailPosition;
+  /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */
+  readonly credit: number;
+  /** The subscribers whose credit is missing while it may be sent nothing: itself, or others on its connection. */
+  readonly heldUpBy: readonly Subscriber[];
+  /** Stores its new position. */
+  move(position: TailPosition): void;
+  /** Sends the records of a page from its position on. Returns the credit that this takes, bytes. */
+  send(page: Page): number;
+  /** The tail ends. */
+  end(why: TailEnd): void;
+}

@@ -1,0 +1,177 @@
+import type { Quota } from "../../log/documents.ts";
+import type { AppendCommand } from "../../log/types.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Asker } from "../../raft/state.ts";
+import type { Index, NodeId, Term } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+import type { Pace } from "../../transport/pace.ts";
+import type {
+  Answer,
+  Failure,
+  FailureReason,
+  QueryRequest,
+  RecoverRequest,
+  Request,
+} from "../../transport/protocol.ts";
+import type { News } from "../chores/notifier.ts";
+import type { Placement } from "../chores/placement.ts";
+import type { Scrubber } from "../chores/scrubber.ts";
+import type { Room } from "../chores/storage-limit.ts";
+import type { Host } from "../host.ts";
+import type { Tally } from "../measures.ts";
+import type { RecentLogs } from "../reading/recent.ts";
+import type { Replica } from "../reading/replica.ts";
+import type { Quotas } from "./quotas.ts";
+import type { Ticket, Waiting } from "./waiting.ts";
+
+/** A request on its way through this node. */
+export interface RequestContext {
+  readonly ticket: Ticket;
+  /** How long it may still take, ms. */
+  readonly timeoutMs: number;
+  /** The end of this node's log when the request was first served. */
+  readonly seenIndex: Index;
+  /** Whether this node may hand it on to the leader. A request from a peer is not handed on again. */
+  readonly mayHandOn: boolean;
+}
+
+/** An append that waits for others which it can share an entry with. */
+export interface JoiningAppend {
+  readonly command: AppendCommand;
+  readonly caller: Caller;
+}
+
+/** A request for a command. */
+export interface Caller {
+  /** Near which member it entered; null: that is not known. */
+  readonly near: NodeId | null;
+  /** The limits of its tenant. */
+  readonly quotas: readonly Quota[];
+  readonly ticket: Ticket;
+}
+
+/** The parts of the member that requests go through. */
+export interface MemberParts {
+  readonly host: Host;
+  readonly storage: Storage;
+  readonly replica: Replica;
+  readonly intact: Scrubber["intact"];
+  readonly raft: Raft;
+  readonly room: Room;
+  readonly pace: Pace;
+  readonly quotas: Quotas;
+  readonly waiting: Waiting;
+  readonly placement: Placement;
+  readonly news: News;
+  readonly tally: Tally;
+  /** The logs after all entries of the leader. */
+  readonly logs: RecentLogs;
+  /** Appends of the group at hand that are not decided yet. */
+  readonly joining: JoiningAppend[];
+  /** Runs an input in the next group. */
+  readonly enter: (input: () => void) => void;
+  /** Writes what consensus asks for, so that it can go on. */
+  readonly write: () => void;
+  /** Milliseconds on the clock of `raft`. */
+  readonly now: () => number;
+}
+
+/** The request failed here. */
+export const failure = ({ raft }: MemberParts, reason: FailureReason): Failure => ({
+  kind: "failure",
+  reason,
+  leader: raft.state.leader,
+});
+
+/** Runs `work` once: when it is the tenant's turn, or when the request ends before that. */
+export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, work: () => void): void {
+  const { ifLate } = ticket;
+  let isWaiting = true;
+  const run = (): void => {
+    if (!isWaiting) return;
+    isWaiting = false;
+    leave();
+    ticket.ifLate = ifLate;
+    work();
+  };
+  const leave = parts.pace.wait(tenant, run);
+  ticket.ifLate = () => {
+    // A long poll has an answer for this case: the empty page.
+    const late = ifLate();
+    return late.kind === "failure" ? failure(parts, "too-many-requests") : late;
+  };
+  ticket.atEnd(run);
+}
+
+/** Requests that only the leader can serve. */
+export type LeaderRequest = Exclude<Request, QueryRequest | RecoverRequest>;
+
+/** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */
+const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
+  command: "outcome-unknown",
+  commands: "outcome-unknown",
+  members: "outcome-unknown",
+  transfer: "timeout",
+  "read-index": "timeout",
+};
+
+/** Hands a request on to the leader, once. */
+export function handOn(
+  parts: MemberParts,
+  request: LeaderRequest,
+  context: RequestContext,
+  ticket: Pick<Ticket, "answer">,
+): void {
+  const { leader, id } = parts.raft.state;
+  if (!context.mayHandOn || leader === null || leader === id) {
+    ticket.answer(failure(parts, "not-leader"));
+    return;
+  }
+  const commands = request.kind === "command" || request.kind === "commands";
+  const lost = ifLost[request.kind];
+  context.ticket.ifLate = () => failure(parts, lost);
+  const entered = commands ? { ...request, near: request.near ?? id } : request;
+  parts.tally.calls += 1;
+  parts.host.forward(leader, entered, context.timeoutMs, (answer) => {
+    if (answer === null) parts.tally.lost(leader);
+    ticket.answer(answer ?? failure(parts, lost));
+  });
+}
+
+/** If an entry of another term is in its place, it can never be committed, so nothing has happened. */
+export function awaitEntry(
+  parts: MemberParts,
+  index: Index,
+  term: Term,
+  answer: Answer,
+  ticket: Ticket,
+): void {
+  ticket.ifLate = () => failure(parts, "outcome-unknown");
+  const settle = (isCommitted: boolean | null): void => {
+    if (isCommitted === null) ticket.answer(failure(parts, "outcome-unknown"));
+    else ticket.answer(isCommitted ? answer : failure(parts, "superseded"));
+  };
+  ticket.atEnd(parts.waiting.forEntry({ index, term, settle }));
+}
+
+/**
+ * Runs `then` once all up to `atLeast` is committed, and a majority has confirmed that this node leads. `asker`: see
+ * `Raft.read`.
+ */
+export function confirm(
+  parts: MemberParts,
+  atLeast: Index,
+  ticket: Pick<Ticket, "answer">,
+  then: (index: Index) => void,
+  asker: Asker | null = null,
+): void {
+  const context = parts.raft.read(atLeast, asker);
+  if (context === "not-leader") {
+    ticket.answer(failure(parts, context));
+    return;
+  }
+  parts.waiting.forRead(context, (index) => {
+    if (index === null) ticket.answer(failure(parts, "not-leader"));
+    else then(index);
+  });
+}

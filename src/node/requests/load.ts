@@ -1,0 +1,134 @@
+import type { Command } from "../../log/types.ts";
+import { costMs, Shares } from "../../transport/pace.ts";
+import type { FailureReason, Request } from "../../transport/protocol.ts";
+import type { NodeOptions } from "../options.ts";
+
+/** The size of a waiting command beside its records, bytes. */
+const overheadBytes = 256;
+
+type Limits = Pick<NodeOptions, "requestsMax" | "readersMax" | "uncommittedBytesMax">;
+
+/** An admitted request. Each of the two is called once. */
+interface Admitted {
+  /** Its turn has come. */
+  served(): void;
+  /** It was answered. */
+  answered(): void;
+}
+
+/** The work under way in one node, which tenants share. */
+export class Load {
+  readonly #limits: Limits;
+  readonly #requests: Shares;
+  readonly #readers: Shares;
+  readonly #bytes: Shares;
+
+  constructor(limits: Limits) {
+    this.#limits = limits;
+    this.#requests = new Shares(limits.requestsMax);
+    this.#readers = new Shares(limits.readersMax);
+    // All tenants together stay below the bound of consensus, which does not know them.
+    this.#bytes = new Shares(limits.uncommittedBytesMax / 2);
+  }
+
+  /** Requests without an answer yet. */
+  get requests(): number {
+    return this.#requests.total;
+  }
+
+  /** The reads among them. */
+  get readers(): number {
+    return this.#readers.total;
+  }
+
+  /** Bytes of the commands that wait for their turn or have no answer yet. */
+  get bytes(): number {
+    return this.#bytes.total;
+  }
+
+  /** What one tenant has under way. */
+  of(tenant: string): { readonly requests: number; readonly queuedBytes: number } {
+    return { requests: this.#requests.heldBy(tenant), queuedBytes: this.#bytes.heldBy(tenant) };
+  }
+
+  /**
+   * Why a request can't be admitted now; null: it can. `unconfirmed` counts the reads that wait for a majority, even
+   * after their requests are over.
+   */
+  refusal(request: Request, unconfirmed: number): FailureReason | null {
+    const { tenant = "" } = request;
+    const { requestsMax, readersMax } = this.#limits;
+    const abandoned = unconfirmed - this.requests;
+    if (abandoned >= requestsMax || !this.#requests.hasRoom(tenant, 1)) return "too-many-requests";
+    if (isReader(request) && (abandoned >= readersMax || !this.#readers.hasRoom(tenant, 1)))
+      return "too-many-readers";
+    const bytes = bytesOf(request);
+    return bytes > 0 && this.bytes > 0 && !this.#bytes.hasRoom(tenant, bytes) ? "busy" : null;
+  }
+
+  admit(request: Request): Admitted {
+    const { tenant = "" } = request;
+    const readers = isReader(request) ? 1 : 0;
+    const bytes = bytesOf(request);
+    this.#requests.take(tenant, 1);
+    this.#readers.take(tenant, readers);
+    this.#bytes.take(tenant, bytes);
+    // A request whose time is over stays in memory until its turn comes.
+    let isHalfOver = false;
+    const over = (): void => {
+      if (isHalfOver) this.#bytes.giveBack(tenant, bytes);
+      isHalfOver = true;
+    };
+    return {
+      served: over,
+      answered: () => {
+        this.#requests.giveBack(tenant, 1);
+        this.#readers.giveBack(tenant, readers);
+        over();
+      },
+    };
+  }
+}
+
+/**
+ * Reads may wait for a commit or for the next record. A follower confirms all of its reads with one request at a time.
+ */
+const isReader = ({ kind }: Request): boolean => kind === "query";
+
+/** What a request costs the leader, ms. */
+export function requestCostMs(request: Request): number {
+  if (request.kind !== "command" && request.kind !== "commands") return costMs.request;
+  const commands = request.kind === "commands" ? request.commands.length : 1;
+  return costMs.write + commands * costMs.item + bytesOf(request) * costMs.byteTaken;
+}
+
+/** Requests without commands are small, and bounded by their number. */
+function bytesOf(request: Request): number {
+  if (request.kind === "command") return queuedBytesOf(request.command);
+  if (request.kind !== "commands") return 0;
+  return request.commands.reduce((sum, command) => sum + queuedBytesOf(command), 0);
+}
+
+/** The bytes that a command takes of a node's room while it waits. */
+export const queuedBytesOf = (command: Command): number => overheadBytes + payloadBytes(command);
+
+/** The bytes of the records or the document in a command. */
+export function payloadBytes(command: Command): number {
+  switch (command.kind) {
+    case "append":
+      return command.records.byteLength;
+    case "create":
+      return command.batch?.records.byteLength ?? 0;
+    case "document":
+      return command.value?.byteLength ?? 0;
+    case "restore":
+      return command.step.kind === "batch" ? command.step.records.byteLength : 0;
+    case "trim":
+    case "close":
+    case "fence":
+    case "renew":
+    case "delete":
+    case "consumer":
+      return 0;
+  }
+}

@@ -1,0 +1,213 @@
+import { ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../../log/documents.ts";
+import { batchOf } from "../../log/entry-codec.ts";
+import { systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import { type Command, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
+import { firstNeeded, type LogView } from "../../log/view.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Index, Term } from "../../raft/types.ts";
+import type { LogHead, Storage } from "../../storage/contract.ts";
+import { type Pace, resultCostMs } from "../../transport/pace.ts";
+import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../transport/protocol.ts";
+import type { Count, Notes } from "../chores/notes.ts";
+import { payloadBytes } from "./load.ts";
+
+/** Names that are counted in one go. Meanwhile the node does nothing else. */
+const namesMax = 500;
+
+/** What it costs to look at one fork, in rows. */
+const forkRows = 5;
+
+/** Tenants that are remembered. Beyond that it begins again. */
+const rememberedMax = 10_000;
+
+/** Counts that outlast a sleep: those with the most logs. */
+const notedMax = 500;
+
+/**
+ * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds what it proposes, and counts again only
+ * before it would refuse. So a count costs no write of its own, and a tenant without limits costs nothing. The counts are right as
+ * long as this node leads: then only its own entries change a log.
+ */
+export class Quotas {
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  /** The logs after all entries of the leader. */
+  readonly #view: LogView;
+  readonly #pace: Pace;
+  #term: Term;
+  /** By tenant. */
+  readonly #stored = new Map<string, readonly Quota[]>();
+  /** By prefix. */
+  readonly #counts: Map<string, Count>;
+  /** Token buckets, by prefix and rate: how many appends were left, and when. */
+  readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
+
+  constructor(raft: Raft, storage: Storage, view: LogView, pace: Pace, notes: Notes) {
+    this.#view = view;
+    this.#raft = raft;
+    this.#storage = storage;
+    this.#pace = pace;
+    this.#term = raft.state.currentTerm;
+    this.#counts = new Map(notes.counts);
+  }
+
+  /** The leader falls asleep. */
+  sleep(): Notes {
+    this.#review();
+    return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, notedMax) };
+  }
+
+  /**
+   * The quotas that these commands must keep to. `"counting"`: their usage is not known yet; each call counts some more.
+   * `seenIndex` is the end of the log when the commands came. Throws `StorageError`.
+   */
+  of(
+    { tenant = "", limits }: Carried,
+    commands: readonly Command[],
+    seenIndex: Index,
+  ): readonly Quota[] | "counting" {
+    if ((tenant === "" && limits === undefined) || !commands.some(mayGrow)) return [];
+    this.#review();
+    const stored = this.#stored.get(tenant) ?? storedQuotas(tenant, this.#view);
+    this.#stored.set(tenant, stored);
+    const quotas = limits === undefined ? stored : [...stored, { prefix: tenant, ...limits }];
+    return quotas.every((quota) => this.#count(quota, tenant, growthMax(commands), seenIndex))
+      ? quotas
+      : "counting";
+  }
+
+  /** Why an entry must not be proposed. Null: it may, and counts towards the rate. `quotas` come from `of`; `now` never goes back. */
+  admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
+    const growth = growthOf(entry, this.#view);
+    for (const quota of quotas) {
+      const count = this.#counts.get(quota.prefix);
+      const passed = count === undefined ? null : limitPassed(quota, count, growth);
+      if (passed !== null) return passed;
+    }
+    if (batchOf(entry) === null) return null;
+    const buckets = quotas.flatMap(({ prefix, appendsPerSecond: rate }) => {
+      if (rate === null) return [];
+      const key = `${rate} ${prefix}`;
+      const { left, at } = this.#buckets.get(key) ?? { left: rate, at: now };
+      return { key, left: Math.min(rate, left + ((now - at) * rate) / 1_000) - 1 };
+    });
+    if (buckets.some(({ left }) => left < 0)) return "appends-limit";
+    for (const { key, left } of buckets) this.#buckets.set(key, { left, at: now });
+    return null;
+  }
+
+  /** Notes an entry for the log `name`, from any caller. The entry is proposed, and not written yet. */
+  proposed(name: string, entry: LogEntry): void {
+    if (name === TENANTS_LOG) this.#stored.clear();
+    if (this.#counts.size === 0 || systemLogs.includes(name)) return;
+    for (let length = 0; length <= name.length; length += 1) {
+      const count = this.#counts.get(name.slice(0, length));
+      if (count === undefined) continue;
+      // A new log can free something too: it ends an earlier one whose time is over.
+      if (entry.kind === "document" ? entry.value === null : entry.kind !== "append")
+        count.freedAt = Math.min(count.freedAt, this.#raft.state.lastIndex);
+      if (count.upTo === null || name <= count.upTo) add(count, growthOf(entry, this.#view));
+    }
+  }
+
+  /** Counts one more part of a quota's logs, if that is needed. Returns whether all are counted. */
+  #count(quota: Quota, tenant: string, growth: Usage, seenIndex: Index): boolean {
+    if (quota.bytes === null && quota.logs === null) return true;
+    const { prefix } = quota;
+    // What is freed after the request came is no reason to count again. Otherwise counting might never end.
+    const isInDoubt = (count: Count): boolean =>
+      count.upTo === null && count.freedAt <= seenIndex && limitPassed(quota, count, growth) !== null;
+    let count = this.#counts.get(prefix);
+    if (count === undefined || isInDoubt(count))
+      count = { logs: 0, bytes: 0, upTo: "", freedAt: Number.MAX_SAFE_INTEGER };
+    this.#counts.set(prefix, count);
+    if (count.upTo === null) return true;
+    const part = usageOf({ prefix, after: count.upTo }, this.#storage, this.#raft.state.lastIndex);
+    this.#pace.charge(tenant, resultCostMs(part));
+    add(count, part);
+    count.upTo = part.next;
+    return part.next === null && !isInDoubt(count);
+  }
+
+  #review(): void {
+    const { currentTerm } = this.#raft.state;
+    for (const known of [this.#stored, this.#counts, this.#buckets])
+      if (currentTerm !== this.#term || known.size >= rememberedMax) known.clear();
+    this.#term = currentTerm;
+  }
+}
+
+function add(count: Count, { logs, bytes }: Usage): void {
+  count.logs += logs;
+  count.bytes += bytes;
+}
+
+/** The limit that growth would pass. A tenant that is beyond a limit can still do all that adds nothing to it. */
+function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): FailureReason | null {
+  if (logs !== null && growth.logs > 0 && used.logs + growth.logs > logs) return "logs-limit";
+  return bytes !== null && growth.bytes > 0 && used.bytes + growth.bytes > bytes ? "bytes-limit" : null;
+}
+
+const mayGrow = ({ kind }: Command): boolean => ["append", "create", "consumer", "restore"].includes(kind);
+
+/** The most that commands can add. */
+function growthMax(commands: readonly Command[]): Usage {
+  const logs = commands.filter(({ kind }) => kind === "create" || kind === "restore").length;
+  return { logs, bytes: commands.reduce((sum, command) => sum + ITEM_BYTES + payloadBytes(command), 0) };
+}
+
+/** What an entry adds. `view` is without the entry. It reads only what the decision has just read. */
+function growthOf(entry: LogEntry, view: LogView): Usage {
+  if (entry.kind === "document")
+    return {
+      logs: 0,
+      bytes: entry.value !== null && view.document(entry.log, entry.key) === null ? ITEM_BYTES : 0,
+    };
+  const logs = entry.kind === "create" ? 1 : 0;
+  const isNewName = entry.kind === "create" && view.life(entry.name) === null;
+  return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
+}
+
+/** What the next logs with a prefix hold, as of `upTo`. Throws `StorageError`. */
+export function usageOf(
+  { prefix, after }: Omit<UsageQuery, "kind">,
+  storage: Storage,
+  upTo: Index,
+): UsagePart {
+  const holdings = storage.holdings({ prefix, after, limit: namesMax, upTo });
+  const needed = new Map<LogId, number>();
+  let [logs, bytes] = [0, 0];
+  for (const { documents, hasForks, ...head } of holdings) {
+    if (systemLogs.includes(head.life.name)) continue;
+    const { id, deleted } = head.life;
+    const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;
+    bytes += ITEM_BYTES + heldBytes(head, first, storage, upTo);
+    if (!deleted) logs += 1;
+    // The rows of consumers go only with the last record.
+    if (!deleted || Number.isFinite(first)) bytes += documents * ITEM_BYTES;
+  }
+  const next = holdings.length === namesMax ? (holdings.at(-1)?.life.name ?? null) : null;
+  const rows = holdings.reduce((sum, { documents }) => sum + 1 + documents, needed.size * forkRows);
+  return { kind: "usage", logs, bytes, rows, next };
+}
+
+const ownBytes = ({ life, tail }: LogHead): number =>
+  life.deleted ? 0 : tail.bytes - life.state.trimmedBytes;
+
+/** The bytes of a log. Forks may keep records from `needed` on that the log itself has trimmed or deleted. */
+function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index): number {
+  const { life, tail } = head;
+  const view = storage.view(upTo);
+  const from = toSeq(Math.max(life.state.start, needed));
+  if (from >= tail.seq || (!life.deleted && from >= life.state.earliest)) return ownBytes(head);
+  if (from === life.state.start) return tail.bytes;
+  const [volume] = from < life.state.archived ? view.volumes(life.id, from, 1) : [];
+  if (volume !== undefined) {
+    // A volume stays as a whole. Its object is a little larger than its records.
+    const length = volume.parts.reduce((sum, part) => sum + part.length, 0);
+    return tail.bytes - Math.max(0, volume.bytes - length);
+  }
+  const range = { log: life.id, from, until: toSeq(from + 1), recordsMax: 1, bytesMax: 1, upTo };
+  const [first] = storage.batches(range);
+  return tail.bytes - (view.batchAt(life.id, from)?.bytes ?? 0) + (first?.records.length ?? 0);
+}

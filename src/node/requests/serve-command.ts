@@ -1,0 +1,164 @@
+import { decide, isOvertaken } from "../../log/decide.ts";
+import { canJoin, joined, jointsOf, partOf } from "../../log/decide-append.ts";
+import type { Proposal } from "../../log/decision.ts";
+import type { Quota } from "../../log/documents.ts";
+import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
+import { formatOf } from "../../log/format-of.ts";
+import { SUBSCRIPTION_PREFIX } from "../../log/limits.ts";
+import { isRefused, type Outcome } from "../../log/outcome.ts";
+import type { Command } from "../../log/types.ts";
+import { lowered } from "../../soft-invariant.ts";
+import { answerTo } from "../../transport/answers.ts";
+import type {
+  Answer,
+  CommandRequest,
+  CommandsRequest,
+  Failure,
+  FailureReason,
+  OutcomeAnswer,
+} from "../../transport/protocol.ts";
+import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./context.ts";
+import { Ticket } from "./waiting.ts";
+
+/** A caller, and its part of the outcome. */
+interface Share {
+  readonly caller: Caller;
+  readonly of: (outcome: Outcome) => Outcome;
+}
+
+/**
+ * Appends that can join wait for the rest of their group. Any other command is decided after them. Returns why it does not
+ * happen, as far as that is known at once.
+ */
+export function serveCommand(
+  parts: MemberParts,
+  command: Command,
+  { near, beganAt }: Pick<CommandRequest, "near" | "beganAt">,
+  quotas: readonly Quota[],
+  ticket: Ticket,
+): Answer | null {
+  const caller = { near: near ?? null, quotas, ticket };
+  const now = parts.host.now();
+  const began = beganAt ?? now;
+  // A limit refuses single appends, so an append under limits has an entry of its own.
+  if (
+    command.kind === "append" &&
+    quotas.length === 0 &&
+    canJoin(command) &&
+    !isLate(parts, command, now, began)
+  ) {
+    parts.joining.push({ command, caller });
+    return null;
+  }
+  serveJoining(parts);
+  return serveAs(parts, command, [{ caller, of: (outcome) => outcome }], began);
+}
+
+const isLate = (parts: MemberParts, command: Command, now: number, beganAt: number): boolean =>
+  parts.intact(() => isOvertaken(command, parts.logs, now, beganAt)) ?? false;
+
+/** Decides the appends that wait for each other. Those to one log become one entry, and so one row at each node. */
+export function serveJoining(parts: MemberParts): void {
+  if (parts.joining.length === 0) return;
+  for (const appends of jointsOf(parts.joining.splice(0))) {
+    let next = 0;
+    const shares = appends.map(({ command: { count }, caller }): Share => {
+      const offset = next;
+      next += count;
+      return { caller, of: (outcome) => partOf(outcome, offset, count) };
+    });
+    serveAs(parts, joined(appends), shares);
+  }
+}
+
+/** Decides by all entries so far, including uncommitted ones, so the answer waits for those. */
+function serveAs(
+  parts: MemberParts,
+  command: Command,
+  shares: readonly Share[],
+  beganAt?: number,
+): Answer | null {
+  const { lastIndex } = parts.raft.state;
+  const decision = parts.intact(() => decide(command, parts.logs, parts.host.now(), beganAt));
+  if (decision === null) return failAll(parts, "unreadable", shares);
+  if (decision.kind === "propose") return propose(parts, command.name, decision, shares);
+  const answer = toAnswer(decision.outcome);
+  for (const { ticket } of shares.map(({ caller }) => caller))
+    confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
+  return isRefused(decision.outcome) ? answer : null;
+}
+
+function propose(
+  parts: MemberParts,
+  name: string,
+  { entry, outcome }: Proposal,
+  shares: readonly Share[],
+): Failure | null {
+  const quotas = shares[0]?.caller.quotas ?? [];
+  const limit = quotas.length === 0 ? null : parts.quotas.admit(quotas, entry, parts.now());
+  if (limit !== null) return failAll(parts, limit, shares);
+  const data = encodeLogEntry(entry);
+  const proposal = parts.room.takes(entry, data.byteLength, parts.logs)
+    ? parts.raft.propose(data, formatOf(entry))
+    : "storage-full";
+  if (typeof proposal === "string") return failAll(parts, proposal, shares);
+  const { index, term } = proposal;
+  parts.quotas.proposed(name, entry);
+  parts.write();
+  parts.logs.proposed(entry, index, term);
+  const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
+  if (entry.kind === "document" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
+    parts.news.documented(index, entry.value === null);
+  const whole = outcome(index, term);
+  for (const { caller, of } of shares) {
+    if (isAppend) parts.placement.appended(caller.near, parts.now());
+    awaitEntry(parts, index, term, toAnswer(of(whole)), caller.ticket);
+  }
+  return null;
+}
+
+function failAll(parts: MemberParts, reason: FailureReason, shares: readonly Share[]): Failure {
+  const failed = failure(parts, reason);
+  for (const { caller } of shares) caller.ticket.answer(failed);
+  return failed;
+}
+
+const toAnswer = (outcome: Outcome): Answer => ({ kind: "outcome", outcome });
+
+/**
+ * Decides commands in their order. Answers when all have an answer, or at the deadline with what is true of each then.
+ * Each step of a restore needs those before it, so none is done after one that was not.
+ */
+export function serveCommands(
+  parts: MemberParts,
+  request: CommandsRequest,
+  quotas: readonly Quota[],
+  ticket: Ticket,
+): void {
+  const { commands } = request;
+  const outcomes = {
+    kind: "outcomes",
+    answers: new Array<OutcomeAnswer | Failure>(commands.length),
+  } as const;
+  let left = commands.length;
+  const each = commands.map((command, at) => {
+    const give = (answer: Answer): void => {
+      outcomes.answers[at] = answerTo({ kind: "command", command }, answer);
+      left = lowered(left, 1, "the commands without an answer");
+      if (left === 0) ticket.answer(outcomes);
+    };
+    return { command, one: new Ticket(give, () => failure(parts, "timeout")) };
+  });
+  ticket.ifLate = () => {
+    for (const { one } of each) one.answer(one.ifLate());
+    return outcomes;
+  };
+  let undone: Answer | null = null;
+  for (const { command, one } of each) {
+    if (undone !== null) one.answer(undone);
+    else {
+      const refusal = serveCommand(parts, command, request, quotas, one);
+      if (command.kind === "restore") undone = refusal;
+    }
+  }
+}

@@ -1,0 +1,126 @@
+import { type Index, toIndex } from "../../raft/types.ts";
+import { isEnd } from "../../transport/answers.ts";
+import { costMs, resultCostMs } from "../../transport/pace.ts";
+import type { Answer, Carried, Page, PageQuery, QueryRequest, Request } from "../../transport/protocol.ts";
+import { PartsMissing } from "../archive/reading.ts";
+import { awaitTurn, confirm, failure, handOn, type MemberParts, type RequestContext } from "./context.ts";
+import type { Ticket } from "./waiting.ts";
+
+type Asked = Carried & QueryRequest;
+
+/**
+ * A local read becomes linearizable if this node has not committed its `minIndex`. It then sees all that its client can have seen,
+ * and never waits for an index that may not come.
+ */
+export function withConsistency(request: Request, commitIndex: Index): Request {
+  const isAhead = request.kind === "query" && request.minIndex > commitIndex;
+  return isAhead ? { ...request, consistency: "linearizable" } : request;
+}
+
+/** Any node answers from its own rows, once they reach the index that the request must see. */
+export function serveQuery(parts: MemberParts, request: Asked, context: RequestContext): void {
+  const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
+  if (request.consistency === "local") {
+    // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always more
+    // than the snapshot, because compaction leaves the last entries.
+    answerFrom(toIndex(parts.raft.state.snapshot.index + 1));
+  } else if (parts.raft.state.role.name === "leader") {
+    confirm(parts, toIndex(0), context.ticket, answerFrom);
+  } else {
+    const answer = (answer: Answer): void =>
+      answer.kind === "read-index" ? answerFrom(answer.index) : context.ticket.answer(answer);
+    const { id, currentTerm: term } = parts.raft.state;
+    // A newer instance of this object may have voted in a later term. Then this one must not confirm the read.
+    parts.storage.assertCurrent();
+    const { query: _, consistency: _c, minIndex: _i, ...carried } = request;
+    handOn(parts, { ...carried, kind: "read-index", asker: { id, term } }, context, { answer });
+  }
+}
+
+/**
+ * Half of a snapshot can't be read. One may begin to arrive while a request waits, so this is checked again each time.
+ */
+function answerQuery(
+  parts: MemberParts,
+  request: Asked,
+  index: Index,
+  ticket: Ticket,
+  hasTurn = false,
+): void {
+  if (ticket.isAnswered) return;
+  const { tenant = "" } = request;
+  const { commitIndex, snapshot } = parts.raft.state;
+  const enough = toIndex(Math.max(index, snapshot.readableIndex));
+  if (enough > commitIndex)
+    ticket.atEnd(
+      parts.waiting.forCommit({ index: enough, run: () => answerQuery(parts, request, index, ticket) }),
+    );
+  else if (hasTurn || !parts.pace.mustWait(tenant)) answerNow(parts, request, ticket);
+  else awaitTurn(parts, tenant, ticket, () => answerQuery(parts, request, index, ticket, true));
+}
+
+function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
+  const { query, tenant = "" } = request;
+  parts.pace.charge(tenant, costMs.request);
+  const index = parts.raft.state.commitIndex;
+  const result = parts.replica.result(query, index);
+  if (result instanceof PartsMissing) {
+    awaitParts(parts, request, result, ticket);
+    return;
+  }
+  if (result === null) {
+    ticket.answer(failure(parts, "unreadable"));
+    return;
+  }
+  parts.pace.charge(tenant, resultCostMs(result));
+  const answer: Answer = { kind: "result", result, index };
+  if (query.kind === "page" && result.kind === "page" && mayWait(query, result)) {
+    awaitTail(parts, request, query, result, ticket, answer);
+  } else {
+    ticket.answer(answer);
+  }
+}
+
+/** Reads again once the parts of volumes that it needs are here. */
+function awaitParts(parts: MemberParts, request: Asked, missing: PartsMissing, ticket: Ticket): void {
+  ticket.ifLate = () => failure(parts, "archive-unavailable");
+  parts.replica.fetch(missing, {
+    tenant: request.tenant ?? "",
+    isWaiting: () => !ticket.isAnswered,
+    done: (isThere, hasPaid) => {
+      if (isThere) answerQuery(parts, request, toIndex(0), ticket, hasPaid);
+      else ticket.answer(ticket.ifLate());
+    },
+  });
+}
+
+/**
+ * Whether to wait: at the end of a log that may grow. If the log now begins later than asked for, the answer comes at
+ * once.
+ */
+function mayWait({ from, waitMs }: PageQuery, page: Page): boolean {
+  const isMissed = from.at === "seq" && from.seq < page.from;
+  return waitMs > 0 && page.from === page.tail && !isEnd(page) && !isMissed;
+}
+
+/**
+ * Nothing to read yet: reads again from the same place whenever the log changes, until there is something, or until the
+ * time is over, with the empty page. Only the first wait sets the timer.
+ */
+function awaitTail(
+  parts: MemberParts,
+  request: Asked,
+  query: PageQuery,
+  page: Page,
+  ticket: Ticket,
+  empty: Answer,
+): void {
+  const from = { at: "seq", seq: page.from } as const;
+  const again = { ...request, query: { ...query, from, waitMs: Number.POSITIVE_INFINITY } };
+  ticket.ifLate = () => empty;
+  ticket.atEnd(
+    parts.waiting.forTail({ log: page.log, run: () => answerQuery(parts, again, toIndex(0), ticket) }),
+  );
+  if (Number.isFinite(query.waitMs))
+    ticket.atEnd(parts.host.after(query.waitMs, () => ticket.answer(ticket.ifLate())));
+}

@@ -1,0 +1,156 @@
+import { isOvertaken } from "../../log/decide.ts";
+import type { Command } from "../../log/types.ts";
+import type { MembersChange } from "../../raft/membership.ts";
+import { type NodeId, toIndex } from "../../raft/types.ts";
+import type { Answer, Carried, CommandRequest, CommandsRequest, Request } from "../../transport/protocol.ts";
+import {
+  awaitEntry,
+  awaitTurn,
+  confirm,
+  failure,
+  handOn,
+  type LeaderRequest,
+  type MemberParts,
+  type RequestContext,
+} from "./context.ts";
+import { serveCommand, serveCommands, serveJoining } from "./serve-command.ts";
+import { serveQuery } from "./serve-query.ts";
+import { Ticket } from "./waiting.ts";
+
+/**
+ * Serves a request: this starts its time limit, and `serve` is called when its turn comes. Every answer, also a refusal, waits until the entries that it was decided on are committed in the leader's
+ * term. A refusal, which leaves no entry, also waits until a majority has confirmed that this node still led when it
+ * decided.
+ */
+export function openRequest(
+  parts: MemberParts,
+  request: Request,
+  timeoutMs: number,
+  mayHandOn: boolean,
+  answer: (answer: Answer) => void,
+): { readonly serve: (waitedMs: number) => void; readonly ticket: Ticket } {
+  const ticket = new Ticket(answer, () => failure(parts, "timeout"));
+  ticket.atEnd(parts.host.after(timeoutMs, () => ticket.answer(ticket.ifLate())));
+  return {
+    serve: (waitedMs) => {
+      const seenIndex = parts.raft.state.lastIndex;
+      const context = { ticket, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayHandOn, seenIndex };
+      if (!ticket.isAnswered) serve(parts, request, context);
+    },
+    ticket,
+  };
+}
+
+function serve(parts: MemberParts, request: Request, context: RequestContext): void {
+  const { raft } = parts;
+  const { ticket } = context;
+  if (needsLeader(request)) {
+    if (request.kind !== "recover") raft.tickForRequest(parts.now());
+    raft.wake(parts.now());
+  }
+  if (request.kind === "query") serveQuery(parts, request, context);
+  else if (request.kind === "recover") serveRecovery(parts, request.lost, ticket);
+  else if (raft.state.role.name !== "leader") handOn(parts, request, context, ticket);
+  else lead(parts, request, context);
+}
+
+/** Serves requests that only a leader can serve. */
+function lead(parts: MemberParts, request: LeaderRequest, context: RequestContext): void {
+  const { ticket } = context;
+  switch (request.kind) {
+    case "command":
+    case "commands":
+      serveWrite(parts, request, context);
+      break;
+    case "transfer":
+      serveJoining(parts);
+      serveTransfer(parts, request.to, ticket);
+      break;
+    case "members":
+      serveMembers(parts, request.change, ticket);
+      break;
+    case "read-index":
+      confirm(
+        parts,
+        toIndex(0),
+        ticket,
+        (index) => ticket.answer({ kind: "read-index", index }),
+        request.asker ?? null,
+      );
+      break;
+    default:
+      request satisfies never;
+  }
+}
+
+/** Serves commands once the usage of their tenant is counted. By then another node may lead, so the request begins again. */
+function serveWrite(
+  parts: MemberParts,
+  request: Carried & (CommandRequest | CommandsRequest),
+  context: RequestContext,
+): void {
+  const { ticket } = context;
+  const commands = request.kind === "command" ? [request.command] : request.commands;
+  const quotas = parts.intact(() => parts.quotas.of(request, commands, context.seenIndex));
+  const again = (): void => {
+    if (!ticket.isAnswered) serve(parts, request, context);
+    parts.write();
+  };
+  if (quotas === null) ticket.answer(failure(parts, "unreadable"));
+  else if (quotas === "counting") awaitTurn(parts, request.tenant ?? "", ticket, () => parts.enter(again));
+  else if (lacksDate(parts, request, commands)) ticket.answer(failure(parts, "undated"));
+  else if (request.kind === "command") serveCommand(parts, request.command, request, quotas, ticket);
+  else serveCommands(parts, request, quotas, ticket);
+}
+
+/** How long a call may be on its way, ms: far longer than the platform tries to deliver it. */
+const wayMsMax = 60_000;
+
+/** Whether a command must not be decided before it is known when it began. */
+function lacksDate(
+  { logs, host, intact }: MemberParts,
+  { beganAt }: CommandRequest | CommandsRequest,
+  commands: readonly Command[],
+): boolean {
+  if (beganAt !== null) return false;
+  const now = host.now();
+  return intact(() => commands.some((command) => isOvertaken(command, logs, now, now - wayMsMax))) ?? false;
+}
+
+/** A sleeping node answers from its own committed rows. */
+const needsLeader = (request: Request): boolean =>
+  request.kind !== "query" || request.consistency === "linearizable";
+
+/** The answer says that the hand-over has begun. Whether leadership moves shows in the status. */
+function serveTransfer(parts: MemberParts, to: NodeId, ticket: Ticket): void {
+  const { raft, placement, host } = parts;
+  const begun = to === raft.state.id ? "begun" : placement.handOver(to, "request", parts.now(), host.now());
+  ticket.answer(begun === "begun" ? { kind: "transferring" } : failure(parts, begun));
+}
+
+/** A refusal is true only if this node leads, so that is confirmed first. */
+function serveMembers(parts: MemberParts, change: MembersChange, ticket: Ticket): void {
+  const begun = parts.raft.changeMembers(change, parts.now());
+  const { configuration, configurationIndex, lastIndex } = parts.raft.state;
+  if (begun === "not-leader") ticket.answer(failure(parts, begun));
+  else if (typeof begun === "string") {
+    const refused = { kind: "members-refused", reason: begun, configuration, configurationIndex } as const;
+    confirm(parts, lastIndex, ticket, () => ticket.answer(refused));
+  } else {
+    const answer = { kind: "members", configuration, configurationIndex } as const;
+    awaitEntry(parts, begun.index, begun.term, answer, ticket);
+  }
+}
+
+/** Continues without the other members, which are given up. The operator finds a line about it in the log. */
+function serveRecovery(parts: MemberParts, lost: readonly NodeId[], ticket: Ticket): void {
+  const begun = parts.raft.recover(lost, parts.host.now(), parts.now());
+  const { configuration, configurationIndex, id } = parts.raft.state;
+  if (typeof begun === "string") {
+    ticket.answer({ kind: "recover-refused", reason: begun, configuration, configurationIndex });
+    return;
+  }
+  console.error(`node ${id} continues as the only voter; given up: nodes ${lost.join(", ")}`);
+  const answer = { kind: "members", configuration, configurationIndex } as const;
+  awaitEntry(parts, begun.index, begun.term, answer, ticket);
+}
