@@ -1,5 +1,5 @@
 import { createApp } from "./api/app.ts";
-import type { LazyApp } from "./http/routes.ts";
+import type { LazyApp } from "./http/lazy-app.ts";
 import type { Api } from "./routing/context.ts";
 import { streamRoutes } from "./streams/routes.ts";
 

@@ -2,7 +2,7 @@
  * The entry point of `timberline`: the server, for a Worker of your own.
  * @module timberline
  */
-export type { Permissions } from "./http/mount.ts";
+export type { Permissions } from "./http/env.ts";
 export { client } from "./own-client.ts";
 export type { Region } from "./routing/regions.ts";
 export type { FollowedLog } from "./service.ts";

@@ -1,6 +1,6 @@
 import { env as ownEnv } from "cloudflare:workers";
 import { Timberline } from "./client/timberline.ts";
-import { everything } from "./http/auth.ts";
+import { everything } from "./http/auth/auth.ts";
 import type { Env } from "./http/env.ts";
 import { wholeApp } from "./timberline.ts";
 

@@ -1,7 +1,7 @@
-import { JSON_BODY_BYTES_MAX } from "../../src/http/append-body.ts";
 import type { ProblemName } from "../../src/http/problem-table.ts";
-import { PAGE_RECORDS_MAX } from "../../src/http/read-parameters.ts";
-import { JSON_DEPTH_MAX } from "../../src/http/record-input.ts";
+import { JSON_BODY_BYTES_MAX } from "../../src/http/records-in/append-body.ts";
+import { JSON_DEPTH_MAX } from "../../src/http/records-in/record-input.ts";
+import { PAGE_RECORDS_MAX } from "../../src/http/records-out/read-parameters.ts";
 import {
   BATCH_BYTES_MAX,
   BATCH_RECORDS_MAX,

@@ -1,9 +1,13 @@
 import { leavesOpen } from "../../src/client/write-outcome.ts";
-import { clusterProblems } from "../../src/http/cluster-problems.ts";
-import { logProblems } from "../../src/http/log-problems.ts";
-import type { ProblemKind } from "../../src/http/problem-kind.ts";
-import { isProblemName, type ProblemName, problemTable } from "../../src/http/problem-table.ts";
-import { sessionProblems } from "../../src/http/session-problems.ts";
+import {
+  clusterProblems,
+  isProblemName,
+  logProblems,
+  type ProblemKind,
+  type ProblemName,
+  problemTable,
+  sessionProblems,
+} from "../../src/http/problem-table.ts";
 import { withLinks } from "./table.ts";
 
 const chapters = { ...logProblems, ...clusterProblems, ...sessionProblems };

@@ -1,9 +1,9 @@
+import type { MiddlewareHandler } from "hono";
 import { concat } from "../log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../log/limits.ts";
-import { backslash, colon, comma, openArray, openObject, quote } from "./json-bytes.ts";
+import { backslash, colon, comma, openArray, openObject, quote } from "./json-scanner.ts";
 import { noRoom, payers } from "./payer.ts";
 import { Problem } from "./problem.ts";
-import { within } from "./within.ts";
 
 /** How long a body may take to arrive, ms. */
 export const BODY_TIMEOUT_MS = 30_000;
@@ -54,7 +54,7 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
  * Gives the chunks of a body to `take`, each with the bytes so far. Throws the problems `body-too-large` and `invalid-body`; then the
  * rest stays unread.
  */
-export async function readChunks(
+async function readChunks(
   request: Request,
   bytesMax: number,
   take: (chunk: Uint8Array, bytes: number) => void,
@@ -154,4 +154,57 @@ function tooLarge(bytesMax: number): Problem {
 
 function cutOff(cause?: unknown): Problem {
   return new Problem("invalid-body", "The body was cut off.", { cause });
+}
+
+/** The result of `promise`, or throws `late()` after `timeoutMs`. */
+export async function within<T>(timeoutMs: number, promise: Promise<T>, late: () => Error): Promise<T> {
+  const { promise: timeout, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(() => reject(late()), timeoutMs);
+  try {
+    return await Promise.race([promise, timeout]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** The most that is read of a body that the answer does not need, bytes. */
+const bytesMax = 16_777_216;
+
+/**
+ * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
+ * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
+ */
+export const finishBody: MiddlewareHandler = async (c, next) => {
+  await next();
+  const { raw } = c.req;
+  const length = c.req.header("Content-Length");
+  if (length !== undefined && !raw.bodyUsed) payers.get(raw)?.payForBody(-Number(length));
+  // A body of known length is read as a whole, or not at all.
+  if (length !== undefined && (raw.bodyUsed || Number(length) > bytesMax)) return;
+  const { body } = raw;
+  if (body === null || body.locked) return;
+  const late = (): Error => new Error("the body did not arrive in time");
+  // If the client is gone, it does not matter what the answer is.
+  await within(
+    BODY_TIMEOUT_MS,
+    readChunks(raw, bytesMax, () => {}).catch(() => body.cancel()),
+    late,
+  ).catch(() => undefined);
+};
+
+/** A chunk costs as much time as this many bytes, however small it is. */
+const answerChunkBytesMin = 512;
+
+/** The text of an answer. Null if it has more than `bytesMax`, or too many chunks; the rest is not read. */
+export async function boundedText({ body }: Response, bytesMax: number): Promise<string | null> {
+  if (body === null) return "";
+  const decoder = new TextDecoder();
+  let text = "";
+  let bytes = 0;
+  for await (const chunk of body) {
+    bytes += Math.max(chunk.length, answerChunkBytesMin);
+    if (bytes > bytesMax) return null;
+    text += decoder.decode(chunk, { stream: true });
+  }
+  return text + decoder.decode();
 }

@@ -1,5 +1,22 @@
-import { problemOutput } from "./problem-output.ts";
 import { type ProblemName, problemTable } from "./problem-table.ts";
+import * as z from "./zod.ts";
+
+/** A problem, as it goes over the wire. */
+export const problemOutput = z
+  .object({
+    type: z
+      .string()
+      .openapi({ description: "Where the problem is documented.", example: "/problems/no-leader" }),
+    title: z.string(),
+    status: z.int(),
+    detail: z.string(),
+  })
+  .loose()
+  .openapi("Problem", {
+    description: "RFC 9457; some types have more members.",
+  });
+
+export type ProblemOutput = z.infer<typeof problemOutput>;
 
 /** The body of a problem. */
 export const problemContent = { "application/problem+json": { schema: problemOutput } };

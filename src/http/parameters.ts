@@ -1,5 +1,15 @@
-import { CONSUMER_NAME_LENGTH_MAX, LOG_NAME_LENGTH_MAX, TOKEN_LENGTH_MAX } from "../log/limits.ts";
-import { ACCESS_TOKEN } from "./query-token.ts";
+import { decodeBase64Url, encodeBase64Url } from "hono/utils/encode";
+import {
+  CONSUMER_NAME_LENGTH_MAX,
+  LOG_NAME_LENGTH_MAX,
+  PRODUCER_ID_LENGTH_MAX,
+  TOKEN_LENGTH_MAX,
+} from "../log/limits.ts";
+import type { ProducerTuple } from "../log/types.ts";
+import { ACCESS_TOKEN } from "./auth/credential.ts";
+import { producerIdPattern } from "./producer-id.ts";
+import type { Scope } from "./scope.ts";
+import { invalidRequest } from "./validation.ts";
 import * as z from "./zod.ts";
 
 const segment = "[A-Za-z0-9][A-Za-z0-9._~:-]*";
@@ -106,3 +116,76 @@ export const accessTokenQuery = {
       "Of event streams and WebSockets: the token, if no header can carry it. It must expire within an hour.",
   }),
 };
+
+/** The path parameters of routes in a scope. */
+
+const mainParams = z.object({});
+const clusterParams = z.object({ cluster: clusterName });
+const mainLogParams = z.object({ log: logName });
+const clusterLogParams = z.object({ cluster: clusterName, log: logName });
+const mainConsumerParams = mainLogParams.extend({ consumer: consumerName });
+const clusterConsumerParams = clusterLogParams.extend({ consumer: consumerName });
+
+/** Of a route for all logs. */
+export function scopeParams({ namesCluster }: Scope): typeof mainParams | typeof clusterParams {
+  return namesCluster ? clusterParams : mainParams;
+}
+
+/** Of a route for one log. */
+export function logParams({ namesCluster }: Scope): typeof mainLogParams | typeof clusterLogParams {
+  return namesCluster ? clusterLogParams : mainLogParams;
+}
+
+/** Of a route for one of a log's consumers. */
+export function consumerParams({
+  namesCluster,
+}: Scope): typeof mainConsumerParams | typeof clusterConsumerParams {
+  return namesCluster ? clusterConsumerParams : mainConsumerParams;
+}
+
+/** The name of a producer. */
+export const producerId = z
+  .string()
+  .regex(producerIdPattern, "must be visible ASCII without a comma")
+  .max(PRODUCER_ID_LENGTH_MAX);
+
+/** The headers that make an append, or a close, happen exactly once. */
+export const producerHeaders = {
+  "producer-id": producerId
+    .optional()
+    .openapi({ description: "With `Producer-Epoch` and `Producer-Seq`: it happens exactly once." }),
+  "producer-epoch": naturalParameter()
+    .optional()
+    .openapi({ description: "A new instance of the producer uses a higher one." }),
+  "producer-seq": naturalParameter()
+    .optional()
+    .openapi({ description: "Counts the producer's batches from 0 within an epoch." }),
+};
+
+type ProducerHeaders = z.infer<z.ZodObject<typeof producerHeaders>>;
+
+/** The producer's tuple; null if there is none. Throws the problem `invalid-request` if it is incomplete. */
+export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
+  const { "producer-id": id, "producer-epoch": epoch, "producer-seq": seq } = headers;
+  if (id === undefined && epoch === undefined && seq === undefined) return null;
+  if (id !== undefined && epoch !== undefined && seq !== undefined) return { id, epoch, seq };
+  const message = "needs Producer-Id, Producer-Epoch and Producer-Seq together";
+  throw invalidRequest("header", [{ path: [id === undefined ? "producer-id" : "producer-epoch"], message }]);
+}
+
+const cursorPattern = /^[A-Za-z0-9_-]+={0,2}$/;
+
+/** The cursor of the page after the one that ends with `name`. */
+export function cursorOf(name: string): string {
+  return encodeBase64Url(new TextEncoder().encode(name).buffer);
+}
+
+/** The name in a cursor, checked by `schema`. Throws the problem `invalid-request`. */
+export function nameIn(cursor: string, schema: z.ZodType<string>): string {
+  const name =
+    cursor.length % 4 === 0 && cursorPattern.test(cursor)
+      ? new TextDecoder().decode(decodeBase64Url(cursor))
+      : "";
+  if (schema.safeParse(name).success) return name;
+  throw invalidRequest("query", [{ path: ["cursor"], message: "is not a cursor of this server" }]);
+}

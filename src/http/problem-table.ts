@@ -1,7 +1,262 @@
-import { clusterProblems } from "./cluster-problems.ts";
-import { logProblems } from "./log-problems.ts";
-import type { ProblemKind } from "./problem-kind.ts";
-import { sessionProblems } from "./session-problems.ts";
+/** Refusals by the state of a log, of its producers or of its consumers. */
+export const logProblems = {
+  "stale-producer-epoch": {
+    status: 403,
+    title: "A newer epoch of the producer has appended",
+    description:
+      "`Producer-Epoch` is lower than `epoch`, the newest that this producer id has used in the log. This writer was replaced and must stop. Nothing was written.",
+  },
+  "log-not-found": {
+    status: 404,
+    title: "There is no such log",
+    description:
+      "Create it with PUT /v1/logs/{log}. If it was deleted, the answer to a write has `deleted: true`. Nothing was written.",
+  },
+  "source-not-found": {
+    status: 404,
+    title: "There is no log to fork",
+    description: "The log to fork does not exist. Nothing was written.",
+  },
+  "consumer-not-found": {
+    status: 404,
+    title: "There is no such consumer",
+    description:
+      "The log has no consumer of this name: PUT /v1/logs/{log}/consumers/{name} makes one. Nothing was written.",
+  },
+  "log-exists": {
+    status: 409,
+    title: "The log exists with other settings",
+    description: "Its settings differ from those in the request. Nothing was written.",
+  },
+  "log-incomplete": {
+    status: 409,
+    title: "The log is being restored",
+    description:
+      "Its records still come from a backup or another file, so it takes no others. It can be read as far as it is. If nobody restores it any more, run the same `timberline restore` or `timberline import` again, or delete the log. Nothing was written.",
+  },
+  "log-closed": {
+    status: 409,
+    title: "The log is closed",
+    description: "It was sealed for ever, and ends at `tail`. Nothing was written.",
+  },
+  "content-type-mismatch": {
+    status: 409,
+    title: "The log takes records of another media type",
+    description:
+      "All its records have the type `content_type`. Append records with `json` to a log of `application/json`, and other records to a log of another type. Nothing was written.",
+  },
+  "writer-sequence-regression": {
+    status: 409,
+    title: "The writer's sequence does not grow",
+    description: "It must be greater than `writer_seq`, the last one, byte by byte. Nothing was written.",
+  },
+  "lease-held": {
+    status: 409,
+    title: "The consumer's lease is not yours",
+    description:
+      "`holder` has the lease until `until` (ms since the epoch, on the leader's clock). If they are null, the lease is over, and another client may have moved the position since. Read the consumer, take the lease again, and continue from its position. Nothing was written.",
+  },
+  "producer-sequence-gap": {
+    status: 409,
+    title: "Batches of the producer are missing",
+    description:
+      "A producer's batches are numbered from 0 within an epoch, without gaps: `expected_producer_seq` is the next one, and `received_producer_seq` was sent. Nothing was written.",
+  },
+  trimmed: {
+    status: 410,
+    title: "The records are gone",
+    description:
+      "The log begins at `earliest`: records before it were dropped for good, by its retention or a trim.",
+  },
+  "log-gone": {
+    status: 410,
+    title: "The log is deleted, but has forks",
+    description:
+      "Its records are kept for its forks. The name can be used again once all of them are deleted. Nothing was written.",
+  },
+  "source-gone": {
+    status: 409,
+    title: "The log to fork is deleted",
+    description: "Only its forks are left: fork one of them. Nothing was written.",
+  },
+  "batch-trimmed": {
+    status: 410,
+    title: "The batch was stored, and is trimmed or archived",
+    description:
+      "This is a retry of a batch that was stored when it was first sent. Its records have been trimmed or archived since, and their positions are not known any more. The producer's newest batch is `producer_seq`: continue after it, unless the log is `closed`. Nothing was written now.",
+  },
+  "sequence-mismatch": {
+    status: 412,
+    title: "The log's tail is not the expected one",
+    description:
+      "`expected_seq`, or the tail in `If-Match`, is not the log's next sequence number, which is `tail`. `fencing_token` is the log's, because other writers may append. Nothing was written.",
+  },
+  fenced: {
+    status: 412,
+    title: "The log has another fencing token",
+    description:
+      "The log's token is `fencing_token` (null: it has none), not the one in the request. Another writer has taken over, so stop, unless that is you. Nothing was written.",
+  },
+  "version-mismatch": {
+    status: 412,
+    title: "The consumer's version is not the expected one",
+    description:
+      "`If-Match` does not name its `version` (0: there is none), or `If-None-Match: *` was sent and there is one. Nothing was written.",
+  },
+  "batch-too-large": {
+    status: 413,
+    title: "The batch is too large",
+    description: "A batch's records have at most `bytes_max` bytes together. Split it. Nothing was written.",
+  },
+  "beyond-tail": {
+    status: 416,
+    title: "The log does not reach that far",
+    description:
+      "A sequence number of the request is greater than `tail`, the log's next one. Reading from the tail itself gives an empty page. With `consistency=local` the replica may lag: give a `min_index`. Nothing was written.",
+  },
+  "fork-too-deep": {
+    status: 422,
+    title: "The fork is too far from the first log",
+    description: "The records of a fork may be in at most `depth_max` other logs. Nothing was written.",
+  },
+} as const satisfies Readonly<Record<string, ProblemKind>>;
+
+/** Problems of a cluster, its nodes and its members. */
+export const clusterProblems = {
+  "deletion-not-confirmed": {
+    status: 400,
+    title: "The deletion is not confirmed",
+    description: "`confirm` must be the name of the cluster. Nothing happened.",
+  },
+  "cluster-not-found": {
+    status: 404,
+    title: "There is no such cluster",
+    description: "Bootstrap it with PUT /v1/clusters/{cluster}. Nothing was written.",
+  },
+  "cluster-deleted": {
+    status: 410,
+    title: "The cluster is deleted",
+    description:
+      "GET /v1/clusters?deleted=true shows until when it can be taken back, with POST /v1/clusters/{cluster}/undelete. Its name is not used again. Nothing was written.",
+  },
+  "node-not-found": {
+    status: 404,
+    title: "There is no such node",
+    description:
+      "The cluster has no member with this number, or the member can't do this: `configuration` in the cluster's status lists the members. If you have just removed it, that is done. Nothing happened.",
+  },
+  "cluster-needed": {
+    status: 409,
+    title: "This cluster can't be deleted",
+    description:
+      "`main` has the list of all clusters. To delete it, delete the Worker: `npx wrangler delete`. Nothing happened.",
+  },
+  "cluster-exists": {
+    status: 409,
+    title: "The cluster exists with other regions",
+    description:
+      "`regions` are those that it has. Members are changed with POST /v1/clusters/{cluster}/members, never by bootstrapping again. Nothing was written.",
+  },
+  "members-change-under-way": {
+    status: 409,
+    title: "Another change of the members is under way",
+    description:
+      "There is one change at a time, and `configuration` shows its progress. It continues by itself: ask again when the cluster's status says `stable`. Removing learners that do not catch up ends their change. No member was changed.",
+  },
+  "recovery-has-leader": {
+    status: 409,
+    title: "The node has a leader",
+    description:
+      "It leads, or has heard a leader within an election timeout: then no quorum is lost, or it is too early to tell. A node that has just started or woken also waits an election timeout before it considers its leader lost. See the cluster's status. If no node leads, ask again after an election timeout. Nothing happened.",
+  },
+  "recovery-members-differ": {
+    status: 409,
+    title: "`lost` does not name the other members",
+    description:
+      "`lost` must name exactly the other members of `configuration`, which is in force at the node: also outgoing ones, learners, and members that work. Check each of them before you give it up. Nothing happened.",
+  },
+  "recovery-half-snapshot": {
+    status: 409,
+    title: "The node holds half of a snapshot",
+    description:
+      "Its leader was lost while it sent the snapshot, and half of a snapshot can't be read. Use another survivor. Nothing happened.",
+  },
+  "stale-configuration": {
+    status: 412,
+    title: "The configuration in force is not the expected one",
+    description:
+      "`expected_index` is not the index of `configuration`, which is in force: the members were changed since, maybe by the same request. No member was changed.",
+  },
+  "cluster-size": {
+    status: 422,
+    title: "The cluster can't have this number of members",
+    description:
+      "After the change there must be at least one voter, and at most `members_max` members. No member was changed.",
+  },
+  "transfer-failed": {
+    status: 503,
+    title: "The member did not become the leader",
+    description:
+      "It may be out of reach, fail each time, or be too far behind to catch up within an election timeout. The old leader continues to lead, or another node was elected meanwhile. The cluster's status shows the leader and the state of the member. Try again.",
+    retryAfterS: 1,
+  },
+  "members-not-ready": {
+    status: 503,
+    title: "The leader can't change the members yet",
+    description:
+      "It must first commit an entry of its own term, or hear from its peers after a sleep, and could not within `timeout_ms`. No member was changed. Try again.",
+    retryAfterS: 1,
+  },
+  "members-silent": {
+    status: 503,
+    title: "The remaining voters could not commit anything",
+    description:
+      "No majority of them has answered the leader within an election timeout. Remove those that are lost, not those that serve, or add new ones in their place. No member was changed. Try again if they come back.",
+    retryAfterS: 1,
+  },
+  "deletion-incomplete": {
+    status: 503,
+    title: "Not all nodes could be told",
+    description:
+      "Some nodes of the cluster could not be reached, so they go on, or stay deleted. Send the same request again, until it succeeds.",
+    retryAfterS: 1,
+  },
+  "bootstrap-incomplete": {
+    status: 503,
+    title: "Not all nodes of the cluster could be set up",
+    description:
+      "Some nodes could not be reached. It is safe to send the same request again: it continues where this one stopped.",
+    retryAfterS: 1,
+  },
+  "node-unreachable": {
+    status: 503,
+    title: "The node can't be reached",
+    description: "It did not answer in time. Nothing happened. Try again.",
+    retryAfterS: 1,
+  },
+  "node-lost": {
+    status: 503,
+    title: "A node of the cluster has lost its storage",
+    description:
+      "`nodes` have lost their votes, and could vote twice if they were set up again. Replace them by new members. Nothing was changed.",
+  },
+} as const satisfies Readonly<Record<string, ProblemKind>>;
+
+/** Problems of WebSockets. */
+export const sessionProblems = {
+  "tail-refused": {
+    status: 409,
+    title: "The session can't have this tail",
+    description:
+      "It has a tail with this number, or the most tails that it may have. End one, or use another number. Nothing happened.",
+  },
+  "upgrade-required": {
+    status: 426,
+    title: "The route accepts only WebSockets",
+    description:
+      "Send `Upgrade: websocket`, and `Sec-WebSocket-Protocol: timberline.v1` or none. A sub-protocol that carries a token needs `timberline.v1` beside it. Nothing happened.",
+  },
+} as const satisfies Readonly<Record<string, ProblemKind>>;
 
 /** Every problem that the API answers with, by the last segment of its `type`. The names are stable. */
 export const problemTable = {
@@ -195,4 +450,33 @@ export type ProblemName = keyof typeof problemTable;
 /** Whether `name` is a documented problem. */
 export function isProblemName(name: string): name is ProblemName {
   return Object.hasOwn(problemTable, name);
+}
+
+/** One kind of problem, as it is documented at its `type`. */
+export interface ProblemKind {
+  readonly status:
+    | 400
+    | 401
+    | 403
+    | 404
+    | 405
+    | 406
+    | 408
+    | 409
+    | 410
+    | 412
+    | 413
+    | 415
+    | 416
+    | 422
+    | 426
+    | 429
+    | 500
+    | 503
+    | 507;
+  readonly title: string;
+  /** Its meaning, the effect of the request, and what to do. */
+  readonly description: string;
+  /** Seconds after which a retry makes sense. */
+  readonly retryAfterS?: number;
 }

@@ -1,6 +1,5 @@
-import type { ProblemKind } from "./problem-kind.ts";
-import type { ProblemOutput } from "./problem-output.ts";
-import { type ProblemName, problemTable } from "./problem-table.ts";
+import type { ProblemOutput } from "./openapi.ts";
+import { type ProblemKind, type ProblemName, problemTable } from "./problem-table.ts";
 
 export interface ProblemOptions {
   /** Members beside the standard ones (RFC 9457 §3.2). */

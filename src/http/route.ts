@@ -1,12 +1,14 @@
 import type { RouteConfig } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
-import { type Action, authorize, type Grant } from "./auth.ts";
+import { type Action, authorize, type Grant } from "./auth/auth.ts";
+import { decodeText, parseJson, readBody } from "./body.ts";
 import type { AppEnv } from "./env.ts";
-import { readJsonBody, requireJsonBody } from "./json-body.ts";
+import type { Routes } from "./lazy-app.ts";
+import { parseMediaType } from "./media-type.ts";
 import { problemResponses } from "./openapi.ts";
+import { Problem } from "./problem.ts";
 import type { ProblemName } from "./problem-table.ts";
-import type { Routes } from "./routes.ts";
-import { queryOf, validated, validatedHeaders } from "./validation.ts";
+import { invalidBody, queryOf, validated, validatedHeaders } from "./validation.ts";
 import * as z from "./zod.ts";
 
 /** The parts of a request that are checked before the handler runs. */
@@ -116,4 +118,28 @@ async function bodyOf(c: Context<AppEnv>, schema: z.ZodType): Promise<unknown> {
   if (schema instanceof z.ZodOptional)
     return (await readJsonBody(c.req.raw, schema.unwrap() as z.ZodType)) ?? undefined;
   return requireJsonBody(c.req.raw, schema);
+}
+
+const bodyBytesMax = 4_096;
+
+/** As `readJsonBody`, for a request that must have a body. */
+async function requireJsonBody<T>(request: Request, schema: z.ZodType<T>): Promise<T> {
+  const input = await readJsonBody(request, schema);
+  if (input === null) throw new Problem("invalid-body", "The body is empty.");
+  return input;
+}
+
+/**
+ * The small JSON body of a request, checked by `schema`; null if there is none. Throws the problems of `readBody`,
+ * `invalid-body` and `unsupported-media-type`.
+ */
+async function readJsonBody<T>(request: Request, schema: z.ZodType<T>): Promise<T | null> {
+  const bytes = await readBody(request, bodyBytesMax);
+  if (bytes.length === 0) return null;
+  const { essence } = parseMediaType(request.headers.get("Content-Type"));
+  if (essence !== "application/json")
+    throw new Problem("unsupported-media-type", "The body must be application/json.");
+  const parsed = schema.safeParse(parseJson(decodeText(bytes)));
+  if (parsed.success) return parsed.data;
+  throw invalidBody(parsed.error.issues);
 }

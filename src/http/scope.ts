@@ -1,5 +1,9 @@
 import type { Context } from "hono";
-import { routingPath } from "./routing-path.ts";
+
+/** A path of the document in the router's syntax: `{name}` is one segment, `{path}` the rest. */
+export function routingPath(path: string): string {
+  return path.replaceAll(/\{(\w+)\}/g, (_, name) => (name === "path" ? ":path{.+}" : `:${name}`));
+}
 
 /** The cluster of paths that do not name one. It keeps the catalogue of the others. */
 export const MAIN = "main";

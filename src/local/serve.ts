@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { resolve } from "node:path";
 import getPort from "get-port";
-import { asksForToken } from "../http/asks-for-token.ts";
+import { asksForToken } from "../http/auth/asks-for-token.ts";
 import { adminToken } from "./admin-token.ts";
 import { startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";

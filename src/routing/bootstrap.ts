@@ -1,5 +1,5 @@
+import { within } from "../http/body.ts";
 import { Problem } from "../http/problem.ts";
-import { within } from "../http/within.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { NodeAddress } from "../transport/calls.ts";

@@ -1,4 +1,4 @@
-import { within } from "../http/within.ts";
+import { within } from "../http/body.ts";
 import { type Configuration, compareMarks, markOf, membersOf } from "../raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { AccountLimit } from "../transport/account-limit.ts";

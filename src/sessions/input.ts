@@ -1,10 +1,9 @@
-import { batchOf, toBatch } from "../http/append-body.ts";
 import { parseJson, signsIn } from "../http/body.ts";
-import { liftRecords, type SentBatch } from "../http/json-batch.ts";
-import { fencingToken, logName } from "../http/parameters.ts";
+import { fencingToken, logName, producerId } from "../http/parameters.ts";
 import type { Problem } from "../http/problem.ts";
-import { producerId } from "../http/producer-headers.ts";
-import { batchSources, recordInput } from "../http/record-input.ts";
+import { batchOf, toBatch } from "../http/records-in/append-body.ts";
+import { liftRecords, type SentBatch } from "../http/records-in/json-batch.ts";
+import { batchSources, recordInput } from "../http/records-in/record-input.ts";
 import { invalidBody } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { BATCH_RECORDS_MAX } from "../log/limits.ts";

@@ -1,5 +1,5 @@
-import { appendedJson } from "../http/append-output.ts";
 import { type Problem, problemBody } from "../http/problem.ts";
+import { appendedJson } from "../http/records-out/schemas.ts";
 import type { Appended } from "../log/outcome.ts";
 import type { TailEnd, TailPosition } from "../node/reading/replica.ts";
 import type { Subject } from "./input.ts";

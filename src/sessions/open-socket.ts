@@ -1,7 +1,7 @@
 import type { Context } from "hono";
+import { offeredProtocols } from "../http/auth/credential.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
-import { offeredProtocols } from "../http/web-socket.ts";
 import { failureProblem, limitReached } from "../routing/attempts.ts";
 import type { Visit } from "../routing/visit.ts";
 import type { Carried } from "../transport/protocol.ts";

@@ -1,6 +1,5 @@
-import { appendedExample, appendOutput } from "../http/append-output.ts";
-import { problemOutput } from "../http/problem-output.ts";
-import { recordOutput } from "../http/record-output.ts";
+import { problemOutput } from "../http/openapi.ts";
+import { appendedExample, appendOutput, recordOutput } from "../http/records-out/schemas.ts";
 import * as z from "../http/zod.ts";
 
 const natural = z.int().min(0);

@@ -1,4 +1,4 @@
-import { allows, assertAllowed } from "../http/auth.ts";
+import { allows, assertAllowed } from "../http/auth/auth.ts";
 import { internalProblem, Problem } from "../http/problem.ts";
 import type { FanOut } from "../node/reading/fan-out.ts";
 import type { TailEnd, TailPosition } from "../node/reading/replica.ts";

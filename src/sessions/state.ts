@@ -1,4 +1,4 @@
-import type { Grant } from "../http/auth.ts";
+import type { Grant } from "../http/auth/auth.ts";
 import type { TailPosition } from "../node/reading/replica.ts";
 import type { Carried } from "../transport/protocol.ts";
 

@@ -1,6 +1,4 @@
-import { eachRecord } from "../http/page.ts";
-import { pageBytes } from "../http/page-body.ts";
-import { RecordJson } from "../http/record-json.ts";
+import { eachRecord, pageBytes, RecordJson } from "../http/records-out/page-body.ts";
 import { ByteWriter } from "../log/bytes.ts";
 import type { TailEnd } from "../node/reading/replica.ts";
 import type { Page } from "../transport/protocol.ts";

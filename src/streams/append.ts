@@ -1,9 +1,9 @@
 import type { Context } from "hono";
-import { authorize } from "../http/auth.ts";
+import { authorize } from "../http/auth/auth.ts";
 import type { AppEnv } from "../http/env.ts";
 import { errorResponses, problemContent } from "../http/openapi.ts";
+import { producerHeaders, producerOf } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
-import { producerHeaders, producerOf } from "../http/producer-headers.ts";
 import { invalidRequest, validatedHeaders } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { WRITER_SEQ_LENGTH_MAX } from "../log/limits.ts";

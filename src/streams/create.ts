@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import { authorize } from "../http/auth.ts";
+import { authorize } from "../http/auth/auth.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
 import { errorResponses, problemContent } from "../http/openapi.ts";
 import { validatedHeaders } from "../http/validation.ts";

@@ -1,4 +1,4 @@
-import { type OpenFace, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
+import { type OpenFace, problemHeaders, requestHeaders } from "../http/browsers/cross-origin.ts";
 import { headerDocs } from "./header-docs.ts";
 
 /** The protocol allows all pages, unless the operator names origins. */

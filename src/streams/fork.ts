@@ -1,5 +1,5 @@
-import { recordsOf } from "../http/page.ts";
-import { bytesRecord } from "../http/record-input.ts";
+import { bytesRecord } from "../http/records-in/record-input.ts";
+import { recordsOf } from "../http/records-out/page-body.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import type { LogRecord } from "../log/records.ts";
 import type { ForkRequest } from "../log/types.ts";

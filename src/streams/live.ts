@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
-import { paidBody, paidPages } from "../http/paid-answer.ts";
+import { paidBody, paidPages } from "../http/payer.ts";
 import type { PageReader } from "../routing/page-reader.ts";
 import { lastsWithin } from "../routing/renewal.ts";
 import type { World } from "../routing/world.ts";

@@ -1,10 +1,19 @@
-import { JSON_BODY_BYTES_MAX } from "../http/append-body.ts";
 import { decodeText, parseJson, readBody } from "../http/body.ts";
-import { blanksEnd, closeArray, none, openArray, partsEnd, valueEnd } from "../http/json-bytes.ts";
-import { elementsOf, rootStart, valueAt } from "../http/json-source.ts";
+import {
+  blanksEnd,
+  closeArray,
+  elementsOf,
+  none,
+  openArray,
+  partsEnd,
+  rootStart,
+  valueAt,
+  valueEnd,
+} from "../http/json-scanner.ts";
 import { parseMediaType } from "../http/media-type.ts";
 import { Problem } from "../http/problem.ts";
-import { bytesRecord, JSON_DEPTH_MAX, jsonRecord, sourceAt } from "../http/record-input.ts";
+import { JSON_BODY_BYTES_MAX } from "../http/records-in/append-body.ts";
+import { bytesRecord, JSON_DEPTH_MAX, jsonRecord, sourceAt } from "../http/records-in/record-input.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../log/limits.ts";
 import { encodeRecords, type LogRecord } from "../log/records.ts";

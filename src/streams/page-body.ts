@@ -1,5 +1,5 @@
-import { closeArray, comma, openArray, quote } from "../http/json-bytes.ts";
-import { eachRecord } from "../http/page.ts";
+import { closeArray, comma, openArray, quote } from "../http/json-scanner.ts";
+import { eachRecord } from "../http/records-out/page-body.ts";
 import { ByteWriter } from "../log/bytes.ts";
 import type { BatchReader } from "../log/records.ts";
 import type { Page } from "../transport/protocol.ts";

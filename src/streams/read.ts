@@ -1,11 +1,11 @@
 import type { Context } from "hono";
-import { authorize } from "../http/auth.ts";
-import { credentialOfFollower } from "../http/credential.ts";
+import { authorize } from "../http/auth/auth.ts";
+import { credentialOfFollower } from "../http/auth/credential.ts";
 import type { AppEnv } from "../http/env.ts";
 import { errorResponses } from "../http/openapi.ts";
-import { paidBody } from "../http/paid-answer.ts";
 import { accessTokenQuery, naturalParameter } from "../http/parameters.ts";
-import { readHeaders } from "../http/read-parameters.ts";
+import { paidBody } from "../http/payer.ts";
+import { readHeaders } from "../http/records-out/read-parameters.ts";
 import { invalidRequest, queryOf, validated } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import type { Api } from "../routing/context.ts";

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
-import { recordsOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
+import { recordsOf } from "../http/records-out/page-body.ts";
 import { invalidRequest } from "../http/validation.ts";
 import type { Api } from "../routing/context.ts";
 import { PageReader } from "../routing/page-reader.ts";

@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import { authorize } from "../http/auth.ts";
+import { authorize } from "../http/auth/auth.ts";
 import type { AppEnv } from "../http/env.ts";
 import { errorResponses } from "../http/openapi.ts";
 import { carryOut } from "../routing/carry-out.ts";

@@ -1,8 +1,8 @@
 import type { Handler } from "hono";
 import type { AppEnv } from "../http/env.ts";
-import { scopeParams } from "../http/path-parameters.ts";
+import type { Routes } from "../http/lazy-app.ts";
+import { scopeParams } from "../http/parameters.ts";
 import { describe, type Operation } from "../http/route.ts";
-import type { Routes } from "../http/routes.ts";
 import type { Scope } from "../http/scope.ts";
 import * as z from "../http/zod.ts";
 

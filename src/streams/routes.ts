@@ -1,11 +1,9 @@
 import type { MiddlewareHandler } from "hono";
-import { crossOrigin } from "../http/cross-origin.ts";
+import { allMethods, crossOrigin } from "../http/browsers/cross-origin.ts";
 import { prefixOf } from "../http/env.ts";
-import { allMethods } from "../http/methods.ts";
+import type { LazyApp } from "../http/lazy-app.ts";
 import { Problem } from "../http/problem.ts";
-import type { LazyApp } from "../http/routes.ts";
-import { routingPath } from "../http/routing-path.ts";
-import { type Scope, scopes, streamPaths } from "../http/scope.ts";
+import { routingPath, type Scope, scopes, streamPaths } from "../http/scope.ts";
 import type { Api } from "../routing/context.ts";
 import { streamsFace } from "./cross-origin.ts";
 import { protocolErrors } from "./subscriptions/errors.ts";

@@ -1,4 +1,4 @@
-import type { Routes } from "../http/routes.ts";
+import type { Routes } from "../http/lazy-app.ts";
 import type { Scope } from "../http/scope.ts";
 import type { Api } from "../routing/context.ts";
 import { append, appendRoute } from "./append.ts";

@@ -1,4 +1,4 @@
-import { recordsOf } from "../http/page.ts";
+import { recordsOf } from "../http/records-out/page-body.ts";
 import { concat } from "../log/bytes.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";

@@ -1,4 +1,4 @@
-import { entityTags } from "../http/entity-tags.ts";
+import { entityTags } from "../http/records-out/page-response.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 

@@ -25,8 +25,8 @@ import type { LogCreated, LogDescription } from "../../src/client/log-descriptio
 import type { Problem } from "../../src/client/problem.ts";
 import type { SubscriptionReport } from "../../src/client/subscription.ts";
 import type { WakeReport } from "../../src/client/wake.ts";
-import type { appendOutput } from "../../src/http/append-output.ts";
 import { problemBody } from "../../src/http/problem.ts";
+import type { appendOutput } from "../../src/http/records-out/schemas.ts";
 import type { Refusal } from "../../src/log/outcome.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";

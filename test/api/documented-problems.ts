@@ -1,8 +1,6 @@
 import { expect } from "vitest";
 import { createWholeApp } from "../../src/app.ts";
-import { clusterProblems } from "../../src/http/cluster-problems.ts";
-import { logProblems } from "../../src/http/log-problems.ts";
-import { sessionProblems } from "../../src/http/session-problems.ts";
+import { clusterProblems, logProblems, sessionProblems } from "../../src/http/problem-table.ts";
 import type { Api } from "../../src/routing/context.ts";
 
 type Paths = Readonly<

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Permissions } from "../../src/http/mount.ts";
+import type { Permissions } from "../../src/http/env.ts";
 import { mounted, type TimberlineOptions } from "../../src/timberline.ts";
 import { withDeliverers } from "../streams/subscriptions/deliverers.ts";
 import { Harness, type Vars } from "./harness.ts";

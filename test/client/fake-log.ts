@@ -1,4 +1,4 @@
-import { appendedJson } from "../../src/http/append-output.ts";
+import { appendedJson } from "../../src/http/records-out/schemas.ts";
 import { decide } from "../../src/log/decide.ts";
 import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command, ProducerTuple } from "../../src/log/types.ts";

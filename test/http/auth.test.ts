@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { describe, expect, test, vi } from "vitest";
-import { CLOCK_TOLERANCE_S } from "../../src/http/signed-token.ts";
+import { CLOCK_TOLERANCE_S } from "../../src/http/auth/signed-token.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { Harness, problem, type Vars } from "../api/harness.ts";
 

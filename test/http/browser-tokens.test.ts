@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { CLOCK_TOLERANCE_S } from "../../src/http/signed-token.ts";
+import { CLOCK_TOLERANCE_S } from "../../src/http/auth/signed-token.ts";
 import { Harness, problem } from "../api/harness.ts";
 
 const ADMIN_TOKEN = "an-admin-token";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readBatch } from "../../src/http/append-body.ts";
-import { takeLines } from "../../src/http/json-batch.ts";
 import { Problem } from "../../src/http/problem.ts";
+import { readBatch } from "../../src/http/records-in/append-body.ts";
+import { takeLines } from "../../src/http/records-in/json-batch.ts";
 import { decodeRecords } from "../../src/log/records.ts";
 
 const ndjson = "application/x-ndjson";

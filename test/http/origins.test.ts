@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { includesOrigin, originsOf } from "../../src/http/origins.ts";
+import { includesOrigin, originsOf } from "../../src/http/browsers/origins.ts";
 import { Harness, problem } from "../api/harness.ts";
 
 const read = (text: string) => originsOf({ CORS_ORIGINS: text });

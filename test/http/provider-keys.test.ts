@@ -1,7 +1,7 @@
 import { errors } from "jose";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { keyTimes, ProviderKeys, type Surroundings } from "../../src/http/auth/provider-keys.ts";
 import { Problem } from "../../src/http/problem.ts";
-import { keyTimes, ProviderKeys, type Surroundings } from "../../src/http/provider-keys.ts";
 import { Signer } from "./signer.ts";
 
 const [one, two] = [await Signer.make("ES256", "one"), await Signer.make("ES256", "two")];

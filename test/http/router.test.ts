@@ -2,7 +2,7 @@ import fc from "fast-check";
 import type { Result } from "hono/router";
 import { TrieRouter } from "hono/router/trie-router";
 import { expect, test } from "vitest";
-import { FaceRouter } from "../../src/http/router.ts";
+import { FaceRouter } from "../../src/http/lazy-app.ts";
 import { Harness } from "../api/harness.ts";
 
 const { routes } = new Harness();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isSampled, traceContextOf, traceparentOf } from "../../src/http/trace-context.ts";
+import { isSampled, traceContextOf, traceparentOf } from "../../src/http/request-log.ts";
 
 const traceId = "4bf92f3577b34da6a3ce929d0e0e4736";
 const span = "00f067aa0ba902b7";

@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { everything } from "../../src/http/auth.ts";
+import { everything } from "../../src/http/auth/auth.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { everything } from "../../src/http/auth.ts";
+import { everything } from "../../src/http/auth/auth.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";

@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { describe, expect, test } from "vitest";
-import { CLOCK_TOLERANCE_S } from "../../src/http/signed-token.ts";
+import { CLOCK_TOLERANCE_S } from "../../src/http/auth/signed-token.ts";
 import { LONG_POLL_MS } from "../../src/streams/live.ts";
 import { formatOffset } from "../../src/streams/offset.ts";
 import { problem } from "../api/harness.ts";

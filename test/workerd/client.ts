@@ -1,4 +1,4 @@
-import { everything } from "../../src/http/auth.ts";
+import { everything } from "../../src/http/auth/auth.ts";
 import type { TailPosition } from "../../src/node/reading/replica.ts";
 import { encodeOpening, type SocketOpening } from "../../src/sessions/state.ts";
 import { openSocket } from "../../src/transport/calls.ts";

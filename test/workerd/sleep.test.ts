@@ -1,7 +1,7 @@
 import { runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
-import { everything } from "../../src/http/auth.ts";
+import { everything } from "../../src/http/auth/auth.ts";
 import { abortNode } from "../../src/transport/calls.ts";
 import { Client } from "./client.ts";
 import { appendOf, TestCluster } from "./cluster.ts";

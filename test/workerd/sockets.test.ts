@@ -1,7 +1,7 @@
 import { evictDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { everything } from "../../src/http/auth.ts";
+import { everything } from "../../src/http/auth/auth.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
 import type { TailPosition } from "../../src/node/reading/replica.ts";

@@ -1,9 +1,9 @@
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { clusterName, deadlineQuery, naturalParameter } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
+import { streamOf } from "../../http/records-out/page-response.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
-import { streamOf } from "../../http/stream-of.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";

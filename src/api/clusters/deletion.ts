@@ -1,8 +1,8 @@
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { clusterName, deadlineQuery } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/context.ts";
 import { deleteCluster, undeleteCluster } from "../../routing/deletion.ts";

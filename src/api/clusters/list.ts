@@ -1,7 +1,7 @@
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { deadlineQuery } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/context.ts";
 import { callOf } from "../../routing/world.ts";

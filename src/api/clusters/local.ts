@@ -1,8 +1,8 @@
-import { authorize } from "../../http/auth.ts";
+import { authorize } from "../../http/auth/auth.ts";
 import { isLocal } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { nodeId } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import type { Routes } from "../../http/routes.ts";
 import { MAIN } from "../../http/scope.ts";
 import { validated } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";

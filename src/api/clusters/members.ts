@@ -1,9 +1,9 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { clusterName, deadlineQuery, naturalParameter, nodeId, nodeIds } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";

@@ -1,8 +1,8 @@
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { clusterName, deadlineQuery, nodeId, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 import { membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";

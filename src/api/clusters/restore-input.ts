@@ -1,8 +1,7 @@
 import { decodeText, isUtf8, parseJson } from "../../http/body.ts";
 import { isMediaType } from "../../http/media-type.ts";
-import { consumerName, fencingToken, logName } from "../../http/parameters.ts";
+import { consumerName, fencingToken, logName, producerId } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { producerId } from "../../http/producer-headers.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import {

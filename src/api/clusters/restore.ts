@@ -1,8 +1,8 @@
 import { readBody } from "../../http/body.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { clusterName, deadlineQuery } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 import { isRefused } from "../../log/outcome.ts";
 import { failureProblem } from "../../routing/attempts.ts";

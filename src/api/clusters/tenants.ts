@@ -1,12 +1,11 @@
 import type { Context } from "hono";
-import { authorize } from "../../http/auth.ts";
-import { limitsIn, limitsJson } from "../../http/claims.ts";
-import { cursorOf, nameIn } from "../../http/cursor.ts";
+import { authorize } from "../../http/auth/auth.ts";
+import { limitsIn, limitsJson } from "../../http/auth/claims.ts";
 import type { AppEnv } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, deadlineQuery, logPrefix } from "../../http/parameters.ts";
+import { clusterName, cursorOf, deadlineQuery, logPrefix, nameIn } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 import { decodeLimits, encodeLimits, hasLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";

@@ -1,8 +1,7 @@
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { consistencyQuery } from "../../http/parameters.ts";
-import { consumerParams } from "../../http/path-parameters.ts";
+import { consistencyQuery, consumerParams } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/context.ts";

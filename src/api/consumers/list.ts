@@ -1,9 +1,14 @@
-import { cursorOf, nameIn } from "../../http/cursor.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { consistencyQuery, consumerName, naturalParameter } from "../../http/parameters.ts";
-import { logParams } from "../../http/path-parameters.ts";
+import {
+  consistencyQuery,
+  consumerName,
+  cursorOf,
+  logParams,
+  nameIn,
+  naturalParameter,
+} from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { CONSUMER_PREFIX, consumerKey } from "../../log/documents.ts";

@@ -1,13 +1,18 @@
-import { batchInput, readBatch } from "../../http/append-body.ts";
-import { appendedJson, appendOutput } from "../../http/append-output.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { mediaTypes } from "../../http/media-type.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { deadlineQuery, fencingToken, naturalParameter } from "../../http/parameters.ts";
-import { logParams } from "../../http/path-parameters.ts";
-import { producerHeaders, producerOf } from "../../http/producer-headers.ts";
-import { recordInput } from "../../http/record-input.ts";
+import {
+  deadlineQuery,
+  fencingToken,
+  logParams,
+  naturalParameter,
+  producerHeaders,
+  producerOf,
+} from "../../http/parameters.ts";
+import { batchInput, readBatch } from "../../http/records-in/append-body.ts";
+import { recordInput } from "../../http/records-in/record-input.ts";
+import { appendedJson, appendOutput } from "../../http/records-out/schemas.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";

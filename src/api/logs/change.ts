@@ -1,8 +1,7 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { deadlineQuery } from "../../http/parameters.ts";
-import { logParams } from "../../http/path-parameters.ts";
+import { deadlineQuery, logParams } from "../../http/parameters.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";

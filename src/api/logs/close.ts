@@ -1,6 +1,6 @@
-import { producerHeaders, producerOf } from "../../http/producer-headers.ts";
+import type { Routes } from "../../http/lazy-app.ts";
+import { producerHeaders, producerOf } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/context.ts";

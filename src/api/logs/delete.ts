@@ -1,8 +1,7 @@
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { deadlineQuery } from "../../http/parameters.ts";
-import { logParams } from "../../http/path-parameters.ts";
+import { deadlineQuery, logParams } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { carryOut } from "../../routing/carry-out.ts";

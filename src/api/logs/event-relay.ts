@@ -1,5 +1,4 @@
-import type { Payer } from "../../http/payer.ts";
-import { readTooLate, UnreadBytes } from "../../http/unread-bytes.ts";
+import { type Payer, readTooLate, UnreadBytes } from "../../http/payer.ts";
 import { TAIL_CREDIT } from "../../sessions/protocol.ts";
 import { ONLY_TAIL } from "../../sessions/state.ts";
 

@@ -1,10 +1,10 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
 import { mediaTypes } from "../../http/media-type.ts";
-import { pageHeaders } from "../../http/page-response.ts";
 import { payers } from "../../http/payer.ts";
 import { Problem } from "../../http/problem.ts";
-import type { ReadQuery } from "../../http/read-parameters.ts";
+import { pageHeaders } from "../../http/records-out/page-response.ts";
+import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import type { Settings } from "../../log/types.ts";
 import type { FoundPage, PageReader } from "../../routing/page-reader.ts";

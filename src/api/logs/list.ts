@@ -1,13 +1,19 @@
 import type { Context } from "hono";
-import { assertAllowed, authenticate, type Grant } from "../../http/auth.ts";
-import { credentialInHeader } from "../../http/credential.ts";
-import { cursorOf, nameIn } from "../../http/cursor.ts";
+import { assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts";
+import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { consistencyQuery, logName, logPrefix, naturalParameter } from "../../http/parameters.ts";
-import { scopeParams } from "../../http/path-parameters.ts";
+import {
+  consistencyQuery,
+  cursorOf,
+  logName,
+  logPrefix,
+  nameIn,
+  naturalParameter,
+  scopeParams,
+} from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";

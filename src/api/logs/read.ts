@@ -1,24 +1,23 @@
 import type { Context } from "hono";
-import { authorize, type Grant } from "../../http/auth.ts";
-import { credentialOfFollower } from "../../http/credential.ts";
+import { authorize, type Grant } from "../../http/auth/auth.ts";
+import { credentialOfFollower } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
-import { longResponse, wholePage } from "../../http/long-response.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { mediaTypes, negotiate, prefersEvents } from "../../http/media-type.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../http/page-header-docs.ts";
-import { pageResponse } from "../../http/page-response.ts";
-import { logParams } from "../../http/path-parameters.ts";
+import { logParams } from "../../http/parameters.ts";
 import type { Problem } from "../../http/problem.ts";
+import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../http/records-out/page-header-docs.ts";
+import { longResponse, pageResponse, wholePage } from "../../http/records-out/page-response.ts";
 import {
   PAGE_BYTES_DEFAULT,
   PAGE_RECORDS_MAX,
   type ReadQuery,
   readHeaders,
   readQuery,
-} from "../../http/read-parameters.ts";
-import { recordOutput } from "../../http/record-output.ts";
+} from "../../http/records-out/read-parameters.ts";
+import { recordOutput } from "../../http/records-out/schemas.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";

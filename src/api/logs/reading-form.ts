@@ -1,8 +1,8 @@
 import type { Context } from "hono";
+import { isUpgrade } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { PageFormat, ReadFormat } from "../../http/media-type.ts";
 import { invalidRequest } from "../../http/validation.ts";
-import { isUpgrade } from "../../http/web-socket.ts";
 
 /** How records are read: as a page, or by following the log. */
 export type ReadingForm =

@@ -1,4 +1,4 @@
-import { type AskedPage, isOf, keptHeaders, keptTag } from "../../http/page-cache.ts";
+import { type AskedPage, isOf, keptHeaders, keptTag } from "../../http/records-out/page-response.ts";
 import { describeLog } from "../../routing/describe.ts";
 import type { Consistency } from "../../routing/query.ts";
 import type { Visit } from "../../routing/visit.ts";

@@ -1,4 +1,4 @@
-import type { Routes } from "../../http/routes.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { clientMessage } from "../../sessions/input.ts";
 import { serverMessage } from "../../sessions/output.ts";
 

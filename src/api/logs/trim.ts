@@ -1,5 +1,5 @@
+import type { Routes } from "../../http/lazy-app.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/context.ts";

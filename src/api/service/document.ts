@@ -1,7 +1,7 @@
 import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
 import { type AppEnv, prefixOf } from "../../http/env.ts";
-import type { Description, LazyApp } from "../../http/routes.ts";
+import type { Description, LazyApp } from "../../http/lazy-app.ts";
 import { version } from "./version.ts";
 
 const documentConfig = {

@@ -1,9 +1,9 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import { MAIN } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { reachedByMajority } from "../../raft/progress.ts";

@@ -1,6 +1,6 @@
 import type { Context, Hono } from "hono";
+import { methodsAt } from "../../http/browsers/cross-origin.ts";
 import { type AppEnv, prefixOf } from "../../http/env.ts";
-import { methodsAt } from "../../http/methods.ts";
 import { Problem } from "../../http/problem.ts";
 
 /** The longest path for which similar ones are looked for, characters. No route has a longer one. */

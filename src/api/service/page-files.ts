@@ -1,9 +1,9 @@
 import { files } from "#page";
 import { prefixOf } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 
 /** Also for requests that ask for JSON: a file is what it is. */

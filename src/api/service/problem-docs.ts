@@ -1,9 +1,9 @@
 import { prefixOf } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { Problem, problemType } from "../../http/problem.ts";
 import { isProblemName, type ProblemName, problemTable } from "../../http/problem-table.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 
 const kindOutput = z

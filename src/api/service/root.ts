@@ -2,8 +2,8 @@ import { accepts } from "hono/accepts";
 import { html } from "hono/html";
 import { script, style } from "#page";
 import { prefixOf } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { serve } from "../../http/route.ts";
-import type { Routes } from "../../http/routes.ts";
 import * as z from "../../http/zod.ts";
 
 /** Links for people and programs, below the prefix of the app. */

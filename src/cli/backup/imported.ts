@@ -1,7 +1,6 @@
 import * as z from "zod";
-import { memberOf, rootStart } from "../../http/json-source.ts";
+import { type HeadersInput, isHeaders, memberOf, rootStart } from "../../http/json-scanner.ts";
 import { isProducerId } from "../../http/producer-id.ts";
-import { type HeadersInput, isHeaders } from "../../http/record-headers.ts";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { type LogRecord, recordBytes } from "../../log/records.ts";
 import { Failure } from "../failure.ts";

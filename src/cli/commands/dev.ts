@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { asksForToken } from "../../http/asks-for-token.ts";
+import { asksForToken } from "../../http/auth/asks-for-token.ts";
 import { variableNames } from "../../local/worker-config.ts";
 import { say } from "../output.ts";
 import { localData, targetOf } from "../target.ts";

@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { hasLoneSurrogate, memberOf, repeatedIn, rootStart } from "../../http/json-source.ts";
+import { hasLoneSurrogate, memberOf, repeatedIn, rootStart } from "../../http/json-scanner.ts";
 import { RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { Failure } from "../failure.ts";
 import { type Line, linesOf } from "./lines.ts";

@@ -1,6 +1,6 @@
 import type { Context } from "hono";
-import { type Action, allows, assertAllowed, authenticate, type Grant } from "../../http/auth.ts";
-import { credentialInHeader } from "../../http/credential.ts";
+import { type Action, allows, assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts";
+import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import type { Api } from "../../routing/context.ts";

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
-import { allows } from "../../http/auth.ts";
+import { allows } from "../../http/auth/auth.ts";
 import { type AppEnv, isLocal } from "../../http/env.ts";
-import type { Routes } from "../../http/routes.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/context.ts";

@@ -1,6 +1,6 @@
 import type { MiddlewareHandler } from "hono";
 import type { AppEnv } from "../../http/env.ts";
-import type { ProblemOutput } from "../../http/problem-output.ts";
+import type { ProblemOutput } from "../../http/openapi.ts";
 import { problemCode } from "./problem-code.ts";
 
 /**

@@ -1,10 +1,9 @@
 import type { Context } from "hono";
 import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import type { AppEnv } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { Problem } from "../../http/problem.ts";
-import type { Routes } from "../../http/routes.ts";
-import type { Scope } from "../../http/scope.ts";
-import { clusterNameIn } from "../../http/scope.ts";
+import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
 import type { Api } from "../../routing/context.ts";

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
-import { assertConfigured } from "../../http/auth.ts";
+import { assertConfigured } from "../../http/auth/auth.ts";
 import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/routes.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import type { Scope } from "../../http/scope.ts";
 import type { Api } from "../../routing/context.ts";
 import { authorizeTargets } from "./access.ts";

@@ -1,5 +1,5 @@
 import type { OpenAPIRegistry } from "@asteasolutions/zod-to-openapi";
-import type { Routes } from "../../http/routes.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import * as z from "../../http/zod.ts";
 import type { Route } from "../route.ts";
 import { controlOutput } from "../sse-events.ts";

@@ -1,4 +1,4 @@
-import { boundedText } from "../../http/bounded-text.ts";
+import { boundedText } from "../../http/body.ts";
 import type * as z from "../../http/zod.ts";
 import { inTime } from "../../transport/time.ts";
 import type { SigningKey } from "./keys.ts";

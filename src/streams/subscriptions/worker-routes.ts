@@ -1,8 +1,8 @@
 import type { Context } from "hono";
-import { assertConfigured } from "../../http/auth.ts";
-import { credentialInHeader } from "../../http/credential.ts";
+import { assertConfigured } from "../../http/auth/auth.ts";
+import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/routes.ts";
+import type { Routes } from "../../http/lazy-app.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import type { Api } from "../../routing/context.ts";
 import { authorizeSubscription } from "./access.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { JSON_BODY_BYTES_MAX } from "../../../src/http/append-body.ts";
+import { JSON_BODY_BYTES_MAX } from "../../../src/http/records-in/append-body.ts";
 import { BATCH_BYTES_MAX, HEADERS_MAX, RECORD_BYTES_MAX } from "../../../src/log/limits.ts";
 import { type Harness, problem, withLog } from "../harness.ts";
 

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { PAGE_RECORDS_MAX } from "../../../src/http/read-parameters.ts";
+import { PAGE_RECORDS_MAX } from "../../../src/http/records-out/read-parameters.ts";
 import { type Harness, problem, withLog } from "../harness.ts";
 
 const tail = 25_000;

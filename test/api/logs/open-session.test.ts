@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { CLOCK_TOLERANCE_S } from "../../../src/http/signed-token.ts";
+import { CLOCK_TOLERANCE_S } from "../../../src/http/auth/signed-token.ts";
 import { TAIL_CREDIT } from "../../../src/sessions/protocol.ts";
 import { Harness, problem, withLog } from "../harness.ts";
 

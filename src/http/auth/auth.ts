@@ -1,0 +1,139 @@
+import type { Context } from "hono";
+import { timingSafeEqual } from "hono/utils/buffer";
+import type { Limits } from "../../log/documents.ts";
+import { withoutForeignCookie } from "../browsers/origins.ts";
+import { type AppEnv, type Env, isLocal, isOpen, type Permissions } from "../env.ts";
+import { Problem } from "../problem.ts";
+import { clusterNameIn, MAIN } from "../scope.ts";
+import { asksForToken } from "./asks-for-token.ts";
+import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
+import {
+  CLOCK_TOLERANCE_S,
+  type TokenSettings,
+  tokenSettings,
+  unauthorized,
+  verified,
+} from "./signed-token.ts";
+
+export type Action = Permissions["actions"][number];
+
+/** The permissions of a caller: `actions`, on logs whose name begins with `prefix`, in one cluster. */
+export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: Limits };
+
+/** The permissions of an administrator. */
+export const everything: Grant = {
+  actions: ["read", "append", "admin"],
+  prefix: "",
+  cluster: null,
+  expiresAt: null,
+};
+
+/**
+ * The permissions of the caller, which must include this action. Throws the problems `unauthorized`,
+ * `forbidden`, `auth-not-configured` and `invalid-request`. `log` may be a prefix of names.
+ */
+export async function authorize(
+  c: Context<AppEnv>,
+  action: Action,
+  log: string,
+  credential: Credential | null = credentialInHeader(c),
+): Promise<Grant> {
+  const grant = await authenticate(c, credential);
+  assertAllowed(grant, action, clusterNameIn(c), log);
+  return grant;
+}
+
+/** Throws the problem `forbidden` if a grant does not cover it. */
+export function assertAllowed(grant: Grant, action: Action, cluster: string, log: string): void {
+  if (!allows(grant, action, cluster, log))
+    throw new Problem("forbidden", limitOf(grant, action, cluster, log));
+}
+
+/** For a place that the caller is not to learn more about. */
+export function forbidden(action: Action): Problem {
+  return new Problem("forbidden", `The token does not allow "${action}" here.`);
+}
+
+/** Which part of a grant does not cover a request. */
+function limitOf(grant: Grant, action: Action, cluster: string, log: string): string {
+  if (grant.cluster !== null && grant.cluster !== cluster)
+    return `The token is only for the cluster "${grant.cluster}".`;
+  if (!grant.actions.includes(action))
+    return `The token does not allow "${action}", only ${grant.actions.map((one) => `"${one}"`).join(" and ") || "nothing"}.`;
+  const only = `The token is only for logs whose names begin with "${grant.prefix}".`;
+  return log === "" ? `${only} This needs one for all logs.` : only;
+}
+
+/** Whether a grant covers it. */
+export function allows(grant: Grant, action: Action, cluster: string, log: string): boolean {
+  const isCluster = grant.cluster === null || grant.cluster === cluster;
+  return isCluster && grant.actions.includes(action) && log.startsWith(grant.prefix);
+}
+
+/**
+ * The permissions of a caller: by its token, or by the site's own login. Throws `unauthorized`, `auth-not-configured`,
+ * `misconfigured`, `keys-unavailable`, `too-many-requests` and, for a token in the query, `forbidden`.
+ */
+export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
+  const grant = await grantIn(c, credential);
+  if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant);
+  c.set("tenant", grant.prefix);
+  c.set("limits", grant.limits);
+  return grant;
+}
+
+async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
+  if (env.mount?.authorize) return grantBySite(await env.mount.authorize(withoutForeignCookie(req.raw)));
+  assertConfigured(env);
+  if (isOpen(env)) return everything;
+  const settings = tokenSettings(env);
+  if (credential === null) throw unauthorized("The request carries no bearer token.");
+  const grant = await grantOf(credential.token, settings);
+  if (credential.isInQuery) assertShortLived(grant);
+  return grant;
+}
+
+function grantBySite(permissions: Permissions | null): Grant {
+  if (!permissions) throw unauthorized("The site does not know the caller.");
+  const { actions, prefix, cluster = MAIN, expiresAt = null, limits } = permissions;
+  if (limits === undefined) return { actions, prefix, cluster, expiresAt };
+  const { appendsPerSecond = null, bytes = null, logs = null, subscriptions = null } = limits;
+  return { actions, prefix, cluster, expiresAt, limits: { appendsPerSecond, bytes, logs, subscriptions } };
+}
+
+/** Without configured tokens only a local cluster serves requests. Throws `auth-not-configured`. */
+export function assertConfigured(env: Env): void {
+  if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
+  const how =
+    "Set one with `wrangler secret put ADMIN_TOKEN` or `wrangler secret put JWT_SECRET`, or set JWKS_URL.";
+  throw new Problem("auth-not-configured", `No secret is configured, so every request is refused. ${how}`);
+}
+
+async function grantOf(token: string, settings: TokenSettings): Promise<Grant> {
+  for (const adminToken of settings.adminTokens)
+    if (await timingSafeEqual(token, adminToken)) return everything;
+  const { exp, ...payload } = await verified(token, settings);
+  const { claim } = settings;
+  const { claims } = await import("./claims.ts");
+  const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
+  if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))
+    throw unauthorized(
+      "The claim `limits` takes only the whole numbers appends_per_second, bytes, logs and subscriptions.",
+    );
+  if (!parsed.success) {
+    const where = claim === null ? "" : ` in "${claim}"`;
+    throw unauthorized(
+      `The token lacks the claims \`actions\` (of read, append, admin) and \`prefix\`${where}.`,
+    );
+  }
+  return { ...parsed.data, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };
+}
+
+/** A URL may be stored where others find it later. */
+function assertShortLived({ expiresAt }: Grant): void {
+  // Allows for the clock of the issuer: a token is accepted for a while after it expires.
+  const lifeMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
+  if (expiresAt !== null && expiresAt <= Date.now() + lifeMs) return;
+  const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, as a URL is easily kept.`;
+  throw new Problem("forbidden", detail);
+}

@@ -1,0 +1,127 @@
+import { decodeProtectedHeader, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from "jose";
+import { isLoopback } from "../browsers/origins.ts";
+import { type Env, isLocal } from "../env.ts";
+import { Problem } from "../problem.ts";
+import { providerKeys } from "./provider-keys.ts";
+
+/** How far the issuer's clock may be off, s. */
+export const CLOCK_TOLERANCE_S = 5;
+
+/** The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted. */
+const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
+
+/** The claims of a signed token (JWT, RFC 7519). Throws the problems `unauthorized` and `keys-unavailable`. */
+export async function verified(token: string, settings: TokenSettings): Promise<JWTPayload> {
+  try {
+    return await verify(token, settings);
+  } catch (error) {
+    if (error instanceof Problem) throw error;
+    throw unauthorized(reasonOf(error), error);
+  }
+}
+
+async function verify(token: string, settings: TokenSettings): Promise<JWTPayload> {
+  const { keysUrl, secrets, issuer, audience } = settings;
+  const expected = {
+    clockTolerance: CLOCK_TOLERANCE_S,
+    ...(issuer === null ? {} : { issuer }),
+    ...(audience === null ? {} : { audience }),
+  };
+  const { alg = "" } = decodeProtectedHeader(token);
+  if (algorithms.secret.includes(alg)) return bySecret(token, secrets, expected);
+  if (keysUrl === null || !algorithms.provider.includes(alg)) throw new errors.JOSEAlgNotAllowed();
+  const options = { ...expected, algorithms: algorithms.provider };
+  return (await jwtVerify(token, providerKeys(keysUrl).keyOf, options)).payload;
+}
+
+async function bySecret(
+  token: string,
+  secrets: readonly string[],
+  expected: JWTVerifyOptions,
+): Promise<JWTPayload> {
+  const options = { ...expected, algorithms: algorithms.secret };
+  for (const secret of secrets) {
+    try {
+      return (await jwtVerify(token, await keyOf(secret), options)).payload;
+    } catch (error) {
+      if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
+    }
+  }
+  throw new errors.JWSSignatureVerificationFailed();
+}
+
+/** The keys of the configured secrets. To import one costs more than to check a signature. */
+const keys = new Map<string, CryptoKey>();
+
+async function keyOf(secret: string): Promise<CryptoKey> {
+  const hmac = { name: "HMAC", hash: "SHA-256" };
+  const key =
+    keys.get(secret) ??
+    (await crypto.subtle.importKey("raw", new TextEncoder().encode(secret), hmac, false, ["verify"]));
+  keys.set(secret, key);
+  return key;
+}
+
+/** Why a token is refused. More exact if its signature is right. */
+function reasonOf(error: unknown): string {
+  if (error instanceof errors.JWTExpired) return "The token has expired.";
+  if (error instanceof errors.JWTClaimValidationFailed)
+    return error.claim === "nbf"
+      ? "The token is not valid yet."
+      : `The token is not for this server: its claim "${error.claim}" is not as it should be.`;
+  if (error instanceof errors.JWKSNoMatchingKey)
+    return "The token is signed by no key of the identity provider.";
+  if (error instanceof errors.JWKSMultipleMatchingKeys)
+    return "The token does not say (`kid`) which of the identity provider's keys it is signed by.";
+  return "The token is not valid.";
+}
+
+/** The accepted tokens, by the variables. */
+export interface TokenSettings {
+  readonly adminTokens: readonly string[];
+  /** Secrets of signed tokens (HS256). */
+  readonly secrets: readonly string[];
+  /** The address of an identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. */
+  readonly keysUrl: string | null;
+  /** The required `iss` and `aud` of signed tokens; null: any. */
+  readonly issuer: string | null;
+  readonly audience: string | null;
+  /** The claim that holds the permissions; null: they are claims of the token itself. */
+  readonly claim: string | null;
+}
+
+/** The settings of the variables. Throws the problem `misconfigured`. */
+export function tokenSettings(env: Env): TokenSettings {
+  const issuer = env.JWT_ISSUER || null;
+  const audience = env.JWT_AUDIENCE || null;
+  const keysUrl = env.JWKS_URL ? checkedUrl(env.JWKS_URL, isLocal(env)) : null;
+  if (keysUrl !== null && issuer === null && audience === null) {
+    const why = "without them a token that the provider issued for another application would be accepted";
+    throw new Problem("misconfigured", `JWKS_URL needs JWT_AUDIENCE or JWT_ISSUER: ${why}.`);
+  }
+  return {
+    adminTokens: [env.ADMIN_TOKEN, env.ADMIN_TOKEN_PREVIOUS].filter(isSet),
+    secrets: [env.JWT_SECRET, env.JWT_SECRET_PREVIOUS].filter(isSet),
+    ...{ keysUrl, issuer, audience },
+    claim: env.JWT_CLAIM || null,
+  };
+}
+
+function isSet(value: string | undefined): value is string {
+  return value !== undefined && value !== "";
+}
+
+/** An attacker that can change the keys in transit could make any token. */
+function checkedUrl(text: string, isOnOwnMachine: boolean): string {
+  const url = URL.parse(text);
+  const isSafe =
+    url?.protocol === "https:" || (isOnOwnMachine && url?.protocol === "http:" && isLoopback(text));
+  if (url !== null && isSafe && url.username === "" && url.password === "") return url.href;
+  const but = isOnOwnMachine ? ", or http: of this machine" : "";
+  throw new Problem("misconfigured", `JWKS_URL must be a URL of https:${but}, without a user or password.`);
+}
+
+/** The problem for a request without an accepted token (RFC 6750 §3). */
+export function unauthorized(detail: string, cause?: unknown): Problem {
+  return new Problem("unauthorized", detail, { headers: { "WWW-Authenticate": "Bearer" }, cause });
+}

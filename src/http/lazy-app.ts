@@ -1,0 +1,88 @@
+import type { OpenAPIRegistry } from "@asteasolutions/zod-to-openapi";
+import { type Handler, Hono } from "hono";
+import type { Result, Router } from "hono/router";
+import { RegExpRouter } from "hono/router/reg-exp-router";
+import { TrieRouter } from "hono/router/trie-router";
+import type { AppEnv } from "./env.ts";
+import { isStreamPath, routingPath } from "./scope.ts";
+
+/** Adds something to the document of the API. */
+export type Description = (document: OpenAPIRegistry) => void;
+
+/** What a module adds to the app: handlers, and what the document says of them. */
+export class Routes {
+  readonly descriptions: Description[] = [];
+  readonly #handlers = new Map<string, Handler<AppEnv>>();
+
+  /** `path` as in the document: `/v1/logs/{log}`. */
+  on(method: string, path: string, handler: Handler<AppEnv>): void {
+    this.#handlers.set(`${method} ${path}`, handler);
+  }
+
+  at(method: string, path: string): Handler<AppEnv> {
+    const handler = this.#handlers.get(`${method} ${path}`);
+    if (handler === undefined) throw new Error(`no module serves ${method} ${path}`);
+    return handler;
+  }
+}
+
+/** Adds the routes of a module, which it imports only now. */
+export type Load = (routes: Routes) => Promise<void>;
+
+/**
+ * An app that loads a module when the first request for one of its routes comes, or when somebody asks for the document.
+ * So a new isolate starts fast, and a node never loads the API.
+ */
+export class LazyApp extends Hono<AppEnv> {
+  readonly #modules: (() => Promise<Routes>)[] = [];
+
+  /** `served`: the method and the path of each route of the module, such as `get /v1/logs/{log}`. */
+  load(served: readonly string[], load: Load): void {
+    let loaded: Routes | undefined;
+    // A promise is not kept: if the request that began to load is cancelled, it may never settle.
+    const routes = async (): Promise<Routes> => {
+      loaded ??= await routesOf(load);
+      return loaded;
+    };
+    this.#modules.push(routes);
+    for (const route of served) {
+      const [method = "", path = ""] = route.split(" ");
+      let handler: Handler<AppEnv> | undefined;
+      this.on(method, routingPath(path), async (c, next) => {
+        handler ??= (await routes()).at(method, path);
+        return handler(c, next);
+      });
+    }
+  }
+
+  /** What the document says of all routes, in their order. */
+  async descriptions(): Promise<readonly Description[]> {
+    const all = await Promise.all(this.#modules.map((routes) => routes()));
+    return all.flatMap(({ descriptions }) => descriptions);
+  }
+}
+
+async function routesOf(load: Load): Promise<Routes> {
+  const routes = new Routes();
+  await load(routes);
+  return routes;
+}
+
+/**
+ * Hono's fast router refuses all routes if it can't take one of them, and streams are such: their names have slashes. So it
+ * has the other routes alone.
+ */
+export class FaceRouter<T> implements Router<T> {
+  readonly name = "FaceRouter";
+  readonly #all = new TrieRouter<T>();
+  readonly #native = new RegExpRouter<T>();
+
+  add(method: string, path: string, handler: T): void {
+    this.#all.add(method, path, handler);
+    if (!isStreamPath(path)) this.#native.add(method, path, handler);
+  }
+
+  match(method: string, path: string): Result<T> {
+    return (isStreamPath(path) ? this.#all : this.#native).match(method, path);
+  }
+}

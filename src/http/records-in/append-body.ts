@@ -1,0 +1,277 @@
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
+import { BatchWriter, encodeRecords, type LogRecord, recordBytes } from "../../log/records.ts";
+import type { Batch } from "../../log/types.ts";
+import { decodeText, isUtf8, parseJson, readBody } from "../body.ts";
+import { rootStart } from "../json-scanner.ts";
+import { mediaTypes, parseMediaType } from "../media-type.ts";
+import { Problem } from "../problem.ts";
+import { invalidBody } from "../validation.ts";
+import * as z from "../zod.ts";
+import { liftRecords, type SentBatch, takeLines } from "./json-batch.ts";
+import {
+  batchSources,
+  bytesRecord,
+  type RecordInput,
+  recordInput,
+  recordSource,
+  type Source,
+  toRecord,
+} from "./record-input.ts";
+
+/** Bytes of a JSON or NDJSON body: room for a full batch with every character escaped. */
+export const JSON_BODY_BYTES_MAX = 8 * 1_048_576;
+
+/** Bytes of a framed body: room for a full batch. */
+const FRAMED_BODY_BYTES_MAX = BATCH_BYTES_MAX + 4 * BATCH_RECORDS_MAX;
+
+/** The longest value that a problem repeats, characters. */
+const shownValueLengthMax = 200;
+
+/** The body of an append as `application/json`. */
+export const batchInput = z
+  .strictObject({
+    records: z
+      .array(recordInput)
+      .min(1)
+      .max(BATCH_RECORDS_MAX)
+      .openapi({ description: "They are appended in this order, all or none." }),
+  })
+  .openapi("BatchInput", {
+    example: { records: [{ json: { id: 1 } }, { data: "a text", headers: { source: "shop" } }] },
+  });
+
+/**
+ * The batch in the body of an append, within all limits. Throws the problems of `readBody`, `invalid-body`,
+ * `record-too-large`, `batch-too-large`, `too-many-records` and `unsupported-media-type`.
+ */
+export async function readBatch(request: Request): Promise<SentBatch> {
+  const { essence, charset } = parseMediaType(request.headers.get("Content-Type"));
+  if (essence === mediaTypes.framed) return framed(await readBody(request, FRAMED_BODY_BYTES_MAX));
+  const isNdjson = essence === mediaTypes.ndjson;
+  if (!isNdjson && essence !== mediaTypes.json)
+    return batchOf([bytesRecord(filled(await readBody(request, RECORD_BYTES_MAX)))]);
+  if (charset !== null && charset !== "utf-8")
+    throw new Problem("unsupported-media-type", "JSON must be UTF-8.");
+  const bytes = filled(await readBody(request, JSON_BODY_BYTES_MAX));
+  const text = decodeText(bytes);
+  if (isNdjson) return takeLines(bytes) ?? batchOf(ndjsonBatch(text));
+  return onlyRecords(bytes) ?? batchOf(jsonBatch(text));
+}
+
+/** The records of an object that has nothing else; null: see `liftRecords`. */
+function onlyRecords(bytes: Uint8Array): SentBatch | null {
+  const lifted = liftRecords(bytes);
+  return lifted?.rest.replace(/[ \t\r\n]+/g, "") === '{"records":[]}' ? lifted.batch : null;
+}
+
+/**
+ * The records that JSON gives, as one batch; `sources` are the texts of their `json`. Throws `invalid-body`,
+ * `record-too-large` and `batch-too-large`.
+ */
+export function toBatch(
+  inputs: readonly RecordInput[],
+  sources: readonly (Source | null)[],
+): readonly LogRecord[] {
+  return withinLimits(inputs.map((input, at) => toRecord(input, sources[at] ?? null, at)));
+}
+
+/** A batch of these records. If all are JSON values, a log of JSON accepts it. */
+export function batchOf(records: readonly LogRecord[]): SentBatch {
+  const isJson = records.every(({ format }) => format === "json");
+  const contentType = isJson ? mediaTypes.json : null;
+  return { count: records.length, records: encodeRecords(records), contentType };
+}
+
+function framed(body: Uint8Array): SentBatch {
+  return { ...framedBatch(filled(body)), contentType: null };
+}
+
+function filled(body: Uint8Array): Uint8Array {
+  if (body.length === 0) throw new Problem("invalid-body", "The body is empty.");
+  return body;
+}
+
+function jsonBatch(text: string): readonly LogRecord[] {
+  const value = parseJson(text);
+  if (!hasRecords(value)) throw noEnvelope(text);
+  assertCount(value);
+  const parsed = batchInput.safeParse(value);
+  if (!parsed.success) throw invalidBatch(parsed.error);
+  return toBatch(parsed.data.records, batchSources(text));
+}
+
+function hasRecords(value: unknown): value is { readonly records: unknown } {
+  return typeof value === "object" && value !== null && "records" in value;
+}
+
+/** A client that sends a bare value probably wants to append it, so the problem says how. */
+function noEnvelope(text: string): Problem {
+  const value = text.length <= shownValueLengthMax ? text.trim() : "…";
+  const detail = `A body of application/json is {"records":[…]}. To append one JSON value send {"records":[{"json":${value}}]}; to append the body as it is, give it another Content-Type, such as text/plain.`;
+  return new Problem("invalid-body", detail);
+}
+
+/** Refuses a huge array before its records are checked. */
+function assertCount({ records }: { readonly records: unknown }): void {
+  if (Array.isArray(records) && records.length > BATCH_RECORDS_MAX) throw tooMany();
+}
+
+function ndjsonBatch(text: string): readonly LogRecord[] {
+  const lines: { readonly number: number; readonly text: string }[] = [];
+  for (const line of filledLines(text)) {
+    if (lines.length === BATCH_RECORDS_MAX) throw tooMany();
+    lines.push(line);
+  }
+  if (lines.length === 0) throw new Problem("invalid-body", "The body has blank lines only.");
+  const records = lines.map(({ number, text: line }, at) => {
+    const parsed = recordInput.safeParse(
+      parseJson(line, `Line ${number}, record ${at},`, { record: at, line: number }),
+    );
+    if (!parsed.success) throw invalidLine(parsed.error, number, at);
+    return toRecord(parsed.data, recordSource(line, rootStart(line), at), at);
+  });
+  return withinLimits(records);
+}
+
+/** The lines that are not blank, with their numbers, from 1. */
+function* filledLines(text: string): Generator<{ readonly number: number; readonly text: string }> {
+  for (let start = 0, number = 1; start < text.length; number += 1) {
+    const newline = text.indexOf("\n", start);
+    const end = newline === -1 ? text.length : newline;
+    const line = text.slice(start, end);
+    if (!isBlank(line)) yield { number, text: line };
+    start = end + 1;
+  }
+}
+
+/** White space as in JSON (RFC 8259 §2). */
+function isBlank(line: string): boolean {
+  return /^[ \t\r]*$/.test(line);
+}
+
+function withinLimits(records: readonly LogRecord[]): readonly LogRecord[] {
+  assertSizes(records.map(recordBytes));
+  return records;
+}
+
+/** Problems for appends that are JSON, but not of the documented shape. They say how to send what was probably meant. */
+
+const recordForms =
+  'A record is {"json":VALUE}, {"data":"TEXT"} or {"base64":"BYTES"}, and may have "headers": put a value of your own into "json".';
+
+/** They apply to the whole request, so they are not in its body. */
+const conditions = ["close", "expected_seq", "fencing_token"];
+
+type Issue = z.core.$ZodIssue;
+
+/** For a body of `application/json`. */
+function invalidBatch({ issues }: z.ZodError): Problem {
+  const position = issues[0]?.path[1];
+  const problem = invalidBody(issues, typeof position === "number" ? position : undefined);
+  const moved = issues.filter(({ path }) => path.length === 0).flatMap(unknownKeys);
+  const condition = moved.find((key) => conditions.includes(key));
+  if (condition !== undefined)
+    return hinted(problem, `Give "${condition}" in the query: …/records?${condition}=….`);
+  return issues.some((issue) => issue.path.length === 2 && isNoRecord(issue))
+    ? hinted(problem, recordForms)
+    : problem;
+}
+
+/** For a line of NDJSON, the record at a position of the batch. */
+function invalidLine({ issues }: z.ZodError, line: number, record: number): Problem {
+  const { options } = invalidBody(
+    issues.map(({ path, message }) => ({ path: [record, ...path], message })),
+    record,
+  );
+  const faults = issues.map(({ path, message }) =>
+    path.length === 0 ? message : `"${path.join(".")}" ${message}`,
+  );
+  const detail = `Line ${line}, record ${record}: ${faults.join("; ")}.`;
+  const problem = new Problem("invalid-body", detail, { members: { ...options.members, line } });
+  return issues.some((issue) => issue.path.length === 0 && isNoRecord(issue))
+    ? hinted(problem, recordForms)
+    : problem;
+}
+
+function isNoRecord({ code }: Issue): boolean {
+  return code === "unrecognized_keys" || code === "invalid_type";
+}
+
+function unknownKeys(issue: Issue): readonly string[] {
+  return issue.code === "unrecognized_keys" ? issue.keys : [];
+}
+
+function hinted({ kind, message, options }: Problem, hint: string): Problem {
+  return new Problem(kind, `${message} ${hint}`, options);
+}
+
+const lengthBytes = 4;
+
+/**
+ * The batch in a framed body: before each record its length, in 4 bytes, big-endian. As in a body that is one record, each
+ * is a text if it is UTF-8. Changes `body`. Throws `invalid-body`, `record-too-large`, `batch-too-large` and `too-many-records`.
+ */
+function framedBatch(body: Uint8Array): Batch {
+  const sizes = takeSizes(body);
+  assertSizes(sizes);
+  const areTexts = isUtf8(body);
+  const batch = new BatchWriter(sizes.length, body.length);
+  let start = 0;
+  for (const size of sizes) {
+    start += lengthBytes;
+    const end = start + size;
+    const isText = areTexts || isUtf8(body.subarray(start, end));
+    batch.add(isText ? "text" : "binary", [], body, start, end);
+    start = end;
+  }
+  return batch.finish();
+}
+
+/** The lengths of the records. Leaves zeros in their place, so that one look at the body shows if all records are UTF-8. */
+function takeSizes(body: Uint8Array): readonly number[] {
+  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  const sizes: number[] = [];
+  for (let at = 0; at < body.length; ) {
+    if (sizes.length === BATCH_RECORDS_MAX) throw tooMany();
+    const left = body.length - at - lengthBytes;
+    const size = left < 0 ? 0 : view.getUint32(at);
+    if (size > left) throw cutOff(sizes.length, size, left);
+    view.setUint32(at, 0);
+    sizes.push(size);
+    at += lengthBytes + size;
+  }
+  return sizes;
+}
+
+function cutOff(record: number, size: number, left: number): Problem {
+  const detail =
+    left < 0
+      ? `The length of record ${record} is cut off: it has ${lengthBytes} bytes.`
+      : `Record ${record} should have ${size} bytes, but the body ends after ${left}.`;
+  return new Problem("invalid-body", detail, { members: { record } });
+}
+
+/** Throws `record-too-large` or `batch-too-large` unless records of these sizes, in bytes, may be one batch. */
+function assertSizes(sizes: readonly number[]): void {
+  let sum = 0;
+  for (const [at, bytes] of sizes.entries()) {
+    if (bytes > RECORD_BYTES_MAX) throw recordTooLarge(at, bytes);
+    sum += bytes;
+  }
+  if (sum <= BATCH_BYTES_MAX) return;
+  const detail = `The batch has ${sum} bytes; it may have ${BATCH_BYTES_MAX}.`;
+  throw new Problem("batch-too-large", detail, { members: { bytes: sum, bytes_max: BATCH_BYTES_MAX } });
+}
+
+function recordTooLarge(at: number, bytes: number): Problem {
+  const detail = `Record ${at} has ${bytes} bytes; it may have ${RECORD_BYTES_MAX}.`;
+  return new Problem("record-too-large", detail, {
+    members: { record: at, bytes, bytes_max: RECORD_BYTES_MAX },
+  });
+}
+
+/** The problem `too-many-records`. */
+function tooMany(): Problem {
+  const detail = `A batch has at most ${BATCH_RECORDS_MAX} records.`;
+  return new Problem("too-many-records", detail, { members: { records_max: BATCH_RECORDS_MAX } });
+}

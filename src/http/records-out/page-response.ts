@@ -1,0 +1,185 @@
+import { type LogId, toSeq } from "../../log/types.ts";
+import { isEnd } from "../../transport/answers.ts";
+import type { Page, PageStart } from "../../transport/protocol.ts";
+import { mediaTypes, type PageFormat } from "../media-type.ts";
+import { paidBody, paidPages, payers } from "../payer.ts";
+import { type ManyFormat, pageBytes, recordsOf } from "./page-body.ts";
+
+/** A page as a response in one of its formats. `index` is the committed index as of which it is true. Throws as `paidBody`. */
+export function pageResponse(request: Request, asked: AskedPage, page: Page, index: number): Response {
+  const headers = headersOf(asked, page, index);
+  if (asked.format === "raw") return rawRecord(request, page, headers);
+  const { before, after } = envelope(asked.format, page);
+  return new Response(paidBody(request, pageBytes(page, asked.format, before, after)), { headers });
+}
+
+/** The names of headers, with their values. */
+type HeaderValues = Readonly<Record<string, string>>;
+
+/** The headers of a page in its format. */
+function headersOf(asked: AskedPage, page: Page, index: number): HeaderValues {
+  const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
+  return isSettled(asked, page) ? { ...headers, ...keptHeaders(asked, page.log) } : headers;
+}
+
+/** The headers of every page, in every format. */
+export function pageHeaders(page: Page, index: number): HeaderValues {
+  return {
+    "Cache-Control": "no-store",
+    "X-Content-Type-Options": "nosniff",
+    "Timberline-Index": String(index),
+    "Timberline-Next": String(page.next),
+    "Timberline-Tail": String(page.tail),
+    "Timberline-Complete": String(page.complete),
+    "Timberline-Closed": String(isEnd(page)),
+  };
+}
+
+/** The texts around the records of a page, and between its parts. Only JSON has any. */
+function envelope(format: ManyFormat, page: Page) {
+  if (format !== "json") return { before: "", between: "", after: "" };
+  const { next, tail, complete } = page;
+  const rest = JSON.stringify({ next, tail, complete, closed: isEnd(page) });
+  return { before: '{"records":[', between: ",", after: `],${rest.slice(1)}` };
+}
+
+/** The bytes of one record; 204 if there is none yet. */
+function rawRecord(request: Request, page: Page, headers: HeaderValues): Response {
+  const [placed] = recordsOf(page);
+  if (placed === undefined) {
+    const { "Content-Type": _, ...others } = headers;
+    return new Response(null, { status: 204, headers: others });
+  }
+  const { seq, timestamp, record } = placed;
+  const place = { "Timberline-Seq": String(seq), "Timberline-Timestamp": String(timestamp) };
+  return new Response(paidBody(request, record.value.slice()), { headers: { ...headers, ...place } });
+}
+
+interface AskedMany extends AskedPage {
+  readonly format: ManyFormat;
+}
+
+/** The page that would have all records that are asked for, if a page could be so long. It has the batches of `first`. */
+export function wholePage({ limit, until }: AskedPage, first: Page): Page {
+  const end = Math.min(until ?? first.tail, first.tail);
+  const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
+  return { ...first, next, complete: next >= end };
+}
+
+/**
+ * The records of `whole`, in one response. `follow` gives the page that begins at a sequence number. It is called when the reader
+ * has taken the page before, so that a slow reader costs no memory. If a page can't be read, the response breaks off.
+ * Throws as `paidPages`.
+ */
+export async function longResponse(
+  request: Request,
+  asked: AskedMany,
+  { whole, first }: { readonly whole: Page; readonly first: Page },
+  index: number,
+  follow: (seq: number) => Promise<Page>,
+): Promise<Response> {
+  const pages = streamOf(chunksOf(asked.format, whole, first, follow), payers.has(request) ? 0 : 1);
+  const body = await paidPages(request, pages, "break off");
+  return new Response(body, { headers: headersOf(asked, whole, index) });
+}
+
+async function* chunksOf(
+  format: ManyFormat,
+  whole: Page,
+  first: Page,
+  follow: (seq: number) => Promise<Page>,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const { before, between, after } = envelope(format, whole);
+  yield pageBytes(first, format, before);
+  let { next } = first;
+  while (next < whole.next) {
+    const page = await follow(next);
+    if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
+    yield pageBytes(page, format, between);
+    next = page.next;
+  }
+  if (after !== "") yield new TextEncoder().encode(after);
+}
+
+/** The parts of a request that decide the records of a page and their form. */
+export interface AskedPage {
+  readonly from: PageStart;
+  readonly limit: number;
+  readonly max_bytes: number;
+  readonly until?: number | undefined;
+  readonly format: PageFormat;
+}
+
+/** Whether a page never changes: it begins at a sequence number and ends, full, before the tail. */
+function isSettled({ from }: AskedPage, { next, tail }: Page): boolean {
+  return from.at === "seq" && next < tail;
+}
+
+/**
+ * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache would serve it to
+ * clients without a token, or with a token for other logs. `Vary` separates formats and tokens.
+ */
+export function keptHeaders(asked: AskedPage, log: LogId): Readonly<Record<string, string>> {
+  return {
+    "Cache-Control": "private, max-age=31536000, immutable",
+    Vary: "Accept, Authorization",
+    ETag: tagOf(asked, log),
+  };
+}
+
+/** The tag of `If-None-Match` (RFC 9110 §13.1.2) that this question's page would have; null: none of them. */
+export function keptTag(asked: AskedPage, ifNoneMatch: string): string | null {
+  return entityTags(ifNoneMatch).find((tag) => tag.endsWith(`.${question(asked)}"`)) ?? null;
+}
+
+/** Whether `tag` belongs to this life of the log. */
+export function isOf(tag: string, asked: AskedPage, log: LogId): boolean {
+  return tag === bareTag(tagOf(asked, log));
+}
+
+/**
+ * The life of the log, because another life has other records, and the whole question. Weak for JSON, which also has
+ * the log's present tail (RFC 9110 §8.8.1). In the other formats every byte is the same.
+ */
+function tagOf(asked: AskedPage, log: LogId): string {
+  const tag = `"${log}.${question(asked)}"`;
+  return asked.format === "json" ? `W/${tag}` : tag;
+}
+
+function question({ from, limit, max_bytes, until, format }: AskedPage): string {
+  const seq = from.at === "seq" ? from.seq : from.at;
+  return [seq, until ?? "", limit, max_bytes, format].join(".");
+}
+
+/**
+ * A body that is made as its reader takes it, `ahead` chunks earlier, so that a slow reader costs little memory. If `chunks` throws,
+ * it breaks off.
+ */
+export function streamOf(
+  chunks: AsyncGenerator<Uint8Array, void, undefined>,
+  ahead = 1,
+): ReadableStream<Uint8Array> {
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        const { done, value } = await chunks.next();
+        if (done === true) controller.close();
+        else controller.enqueue(value);
+      },
+      async cancel() {
+        await chunks.return();
+      },
+    },
+    { highWaterMark: ahead },
+  );
+}
+
+/** The tags in `If-None-Match` (RFC 9110 §13.1.2), without the mark of weak ones, because the comparison is weak. */
+export function entityTags(header: string): readonly string[] {
+  return header.split(",").map(bareTag);
+}
+
+/** A tag without the mark of weak ones. */
+function bareTag(tag: string): string {
+  return tag.trim().replace(/^W\//, "");
+}

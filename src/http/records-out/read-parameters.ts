@@ -1,0 +1,92 @@
+import type { PageStart } from "../../transport/protocol.ts";
+import { instantOf } from "../instant.ts";
+import { accessTokenQuery, consistencyQuery, naturalParameter } from "../parameters.ts";
+import * as z from "../zod.ts";
+
+const placePattern = /^(earliest|tail|0|-?[1-9][0-9]*)$/;
+const timePrefix = "time:";
+
+/** Records of one page. A read of more takes several. */
+export const PAGE_RECORDS_MAX = 10_000;
+
+/** Stored bytes of a page, if its reader does not say. */
+export const PAGE_BYTES_DEFAULT = 1_048_576;
+
+const fromParameter = z
+  .string()
+  .transform((text, context): PageStart => {
+    const start = text.startsWith(timePrefix) ? timeStart(text.slice(timePrefix.length)) : placeStart(text);
+    if (typeof start !== "string") return start;
+    context.addIssue(start);
+    return z.NEVER;
+  })
+  .openapi({
+    type: "string",
+    description:
+      "Where to begin: a sequence number, `earliest`, `tail` (the next record), `-N` (the last N records), or `time:T` (the first record that was appended at T or later: ms since the epoch, or RFC 3339, whose + is written %2B).",
+  });
+
+export const readQuery = z
+  .strictObject({
+    ...consistencyQuery,
+    ...accessTokenQuery,
+    from: fromParameter.default({ at: "earliest" }).openapi({ default: "earliest" }),
+    until: naturalParameter()
+      .optional()
+      .openapi({ description: "Of pages: where to end; no record at or after this sequence number." }),
+    limit: naturalParameter(1)
+      .optional()
+      .openapi({
+        description: `Of pages: records, at most; 1000 by default, 1 of raw bytes. More than ${PAGE_RECORDS_MAX} are a long read: all of them come in one streamed answer.`,
+      }),
+    max_bytes: naturalParameter(1, 4_194_304).optional().openapi({
+      description:
+        "Of pages: stored bytes, at most, in whole batches; there is always one batch. Not of a long read.",
+      default: PAGE_BYTES_DEFAULT,
+    }),
+    wait: naturalParameter(0, 30_000).default(0).openapi({
+      description:
+        "Of pages: if there is nothing to read yet, wait this long for it, ms (long poll), but no longer than half of the log's `ttl_s`. There is no wait at the end of a closed log. Of events: between signs of life, at least 1,000. Not of a WebSocket.",
+      default: 0,
+    }),
+    lastEventId: z.string().optional().openapi({
+      description:
+        "Of events: the same as `Last-Event-ID`, which counts if there are both. Some replacements of `EventSource` send it.",
+    }),
+  })
+  .refine(({ limit = 0, max_bytes }) => max_bytes === undefined || limit <= PAGE_RECORDS_MAX, {
+    path: ["max_bytes"],
+    message: `is not for a limit of more than ${PAGE_RECORDS_MAX}`,
+  })
+  .refine(({ from, until }) => until === undefined || from.at !== "seq" || from.seq <= until, {
+    path: ["until"],
+    message: "must not be less than from",
+  });
+
+export const readHeaders = z.object({
+  "last-event-id": z.string().optional().openapi({
+    description: "Of events: the id of the last one that arrived; the stream continues after it.",
+  }),
+  "if-none-match": z
+    .string()
+    .optional()
+    .openapi({ description: "The `ETag` of a cached page: 304 if it is still valid." }),
+});
+
+export type ReadQuery = z.infer<typeof readQuery>;
+
+/** A place in a log, or an error text. */
+function placeStart(text: string): PageStart | string {
+  if (!placePattern.test(text)) return "must be a sequence number, earliest, tail, -N or time:T";
+  if (text === "earliest" || text === "tail") return { at: text };
+  const number = Number(text);
+  if (!Number.isSafeInteger(number)) return "must be at most 2^53 - 1";
+  return text.startsWith("-") ? { at: "last", count: -number } : { at: "seq", seq: number };
+}
+
+/** A time, or an error text. */
+function timeStart(text: string): PageStart | string {
+  const timestamp = instantOf(text);
+  if (timestamp !== null) return { at: "time", timestamp };
+  return "must be time: and ms since the epoch, or an RFC 3339 date and time with its offset, from 1970 on";
+}

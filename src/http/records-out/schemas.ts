@@ -1,0 +1,45 @@
+import type { Appended } from "../../log/outcome.ts";
+import * as z from "../zod.ts";
+
+export const appendedExample = {
+  ...{ start: 0, end: 2, tail: 2, index: 3, term: 1, timestamp: 1_767_225_600_000 },
+  ...{ duplicate: false, closed: false },
+};
+
+/** Where the records of an append are. */
+export const appendOutput = z
+  .object({
+    start: z.int().min(0).openapi({ description: "The first record's sequence number." }),
+    end: z.int().min(0).openapi({ description: "One after the last record's." }),
+    tail: z.int().min(0).openapi({ description: "The next sequence number right after this append." }),
+    index: z.int().min(1).openapi({ description: "A read with this `min_index` sees the records." }),
+    term: z.int().min(1).openapi({ description: "The term of the leader." }),
+    timestamp: z.int().openapi({ description: "The time of the records, ms since the epoch." }),
+    duplicate: z.boolean().openapi({ description: "The batch was there already: these are its positions." }),
+    closed: z.boolean().openapi({ description: "The log is closed now." }),
+  })
+  .openapi("Appended", {
+    example: appendedExample,
+  });
+
+export function appendedJson(appended: Appended): z.infer<typeof appendOutput> {
+  const { start, end, tail, index, term, timestamp, duplicate, closed } = appended;
+  return { start, end, tail, index, term, timestamp, duplicate, closed };
+}
+
+/** A record in JSON, in the form in which it was sent. */
+export const recordOutput = z
+  .object({
+    seq: z.int().min(0).openapi({ description: "Its sequence number." }),
+    timestamp: z
+      .int()
+      .openapi({ description: "The leader's clock, ms since the epoch; never decreasing within a log." }),
+    headers: z.record(z.string(), z.string()).openapi({ description: "Its headers, as they were sent." }),
+    data: z.string().optional().openapi({ description: "A text." }),
+    json: z.unknown().optional().openapi({ description: "Any JSON value, as the text that was sent." }),
+    base64: z.string().optional().openapi({ description: "Bytes." }),
+  })
+  .openapi("Record", {
+    example: { seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } },
+    description: "Exactly one of `data`, `json` and `base64`.",
+  });
