@@ -5,9 +5,9 @@ import type { RouterRoute } from "hono/types";
 import { createWholeApp } from "./app.ts";
 import type { AppEnv, Env, Permissions } from "./http/env.ts";
 import { setMainRegions } from "./routing/cluster.ts";
-import { createApi } from "./routing/context.ts";
 import { isolate } from "./routing/isolate.ts";
 import type { Region } from "./routing/regions.ts";
+import { createApi } from "./routing/visit.ts";
 
 /** Options in code. Each wins over its variable. */
 export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {

@@ -10,7 +10,7 @@ import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { logRequests } from "../http/request-log.ts";
 import { isStreamPath, type Scope, scopes } from "../http/scope.ts";
 import { Admission } from "../routing/admission.ts";
-import type { Api } from "../routing/context.ts";
+import type { Api } from "../routing/visit.ts";
 import { notFound } from "./service/not-found.ts";
 
 /** Adds the routes of a module. */

@@ -3,10 +3,9 @@ import { MAIN } from "../http/scope.ts";
 import type { Deletion } from "../transport/calls.ts";
 import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliverer.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
-import { reachingAll } from "./bootstrap.ts";
-import type { Api } from "./context.ts";
+import { reachingAll, survey } from "./bootstrap.ts";
 import { clusterNotFound, type Listed } from "./directory.ts";
-import { survey } from "./survey.ts";
+import type { Api } from "./visit.ts";
 import type { Call } from "./world.ts";
 
 /** A week, ms. */

@@ -1,5 +1,30 @@
-import { objectNodes } from "./object-nodes.ts";
-import type { World } from "./world.ts";
+import type { Env } from "../http/env.ts";
+import {
+  abortNode,
+  askNode,
+  linkTo,
+  nodeStatus,
+  openSocket,
+  prepareNode,
+  startNode,
+  tellDeletion,
+} from "../transport/calls.ts";
+import { type Api, createApi } from "./visit.ts";
+import type { Call, Nodes, World } from "./world.ts";
+
+/** Nodes that are Durable Objects of this account. */
+export function objectNodes(namespace: DurableObjectNamespace): Nodes {
+  return {
+    ask: (address, request, { mayHandOn, ...options }) =>
+      askNode(linkTo(namespace, address), request, { ...options, forwarded: !mayHandOn }),
+    status: (address) => nodeStatus(namespace, address),
+    prepare: (address, identity) => prepareNode(namespace, address, identity),
+    start: (address) => startNode(namespace, address),
+    tellDeletion: (address, deletion) => tellDeletion(namespace, address, deletion),
+    socket: (address, opening, timeoutMs) => openSocket(namespace, address, opening, timeoutMs),
+    abort: (address) => abortNode(namespace, address),
+  };
+}
 
 /** The world around an isolate of the Worker or of an object. */
 export const isolate: World = {
@@ -17,3 +42,16 @@ export const isolate: World = {
       signal?.addEventListener("abort", end);
     }),
 };
+
+/** How long a command or a query of an object may take, ms. */
+const requestTimeoutMs = 10_000;
+
+/** For an object that asks clusters itself. `begin` begins a call. */
+export function ownCalls(env: Env): { readonly api: Api; readonly begin: () => Call } {
+  const nodes = isolate.nodes(env);
+  const begin = (): Call => {
+    const beganAt = isolate.now();
+    return { env, nodes, deadline: beganAt + requestTimeoutMs, beganAt, place: null };
+  };
+  return { api: createApi(isolate), begin };
+}

@@ -4,11 +4,8 @@ import { type NodeId, toIndex } from "../raft/types.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Api } from "./context.ts";
-import { type Consistency, found } from "./query.ts";
 import { refusalProblem } from "./refusal.ts";
-import { renew, waitWithin } from "./renewal.ts";
-import type { Visit } from "./visit.ts";
+import { type Api, type Consistency, found, renew, type Visit, waitWithin } from "./visit.ts";
 import { type Call, callOf } from "./world.ts";
 
 /** How all pages of one request are read. */

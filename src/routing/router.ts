@@ -22,15 +22,12 @@ import type {
   TransferRequest,
 } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
-import { Attempts } from "./attempts.ts";
+import { Attempts, canRepeat } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
-import { canRepeat } from "./can-repeat.ts";
 import type { Cluster } from "./cluster.ts";
-import { LeaderHints, type Target } from "./leader-hints.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
-import type { Roster } from "./roster.ts";
-import { SilentNodes } from "./silent-nodes.ts";
+import { LeaderHints, type Roster, SilentNodes, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
 /** How long a request waits to wake a follower, ms. */

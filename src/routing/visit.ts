@@ -1,9 +1,28 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
+import type { Problem } from "../http/problem.ts";
 import { clusterNameIn } from "../http/scope.ts";
+import { decodeLimits, type Limits, noLimits, type Usage } from "../log/documents.ts";
+import { TENANTS_LOG } from "../log/limits.ts";
+import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
+import type { Command, Settings } from "../log/types.ts";
+import { type Index, toIndex } from "../raft/types.ts";
+import type { ResultOf } from "../transport/answers.ts";
+import type {
+  Description,
+  NoLog,
+  Query,
+  QueryAnswer,
+  QueryRequest,
+  QueryResult,
+  UsageQuery,
+} from "../transport/protocol.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Api } from "./context.ts";
-import { type Call, callOf } from "./world.ts";
+import { Directory } from "./directory.ts";
+import { refusalProblem } from "./refusal.ts";
+import { Router } from "./router.ts";
+import { Roster } from "./targets.ts";
+import { type Call, callOf, type World } from "./world.ts";
 
 /** A request at its cluster. All that it asks there has one deadline. */
 export interface Visit {
@@ -16,4 +35,158 @@ export interface Visit {
 export async function visit(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<Visit> {
   const call = callOf(c, api.world, timeoutMs);
   return { api, call, cluster: await api.directory.resolve(call, clusterNameIn(c)) };
+}
+
+/** State that all resources share in the memory of one isolate: known leaders, members and clusters. */
+export interface Api {
+  readonly world: World;
+  readonly router: Router;
+  readonly roster: Roster;
+  readonly directory: Directory;
+}
+
+/** One for each isolate. */
+export function createApi(world: World): Api {
+  const roster = new Roster();
+  const router = new Router(world, roster);
+  return { world, router, roster, directory: new Directory(router) };
+}
+
+/** The parameters of every read, see `consistencyQuery`. */
+export interface Consistency {
+  readonly timeout_ms: number;
+  readonly consistency: QueryRequest["consistency"];
+  readonly min_index: number;
+}
+
+/** Reads all that was acknowledged before. */
+export const newest = { consistency: "linearizable", min_index: 0 } as const;
+
+/** Asks a cluster, without a wait. Throws the problems of `Router.query`. */
+export function ask<Q extends Query>(
+  { api, call, cluster }: Visit,
+  query: Q,
+  { consistency, min_index }: Omit<Consistency, "timeout_ms">,
+): Promise<QueryAnswer<ResultOf<Q>>> {
+  const request = { kind: "query", query, consistency, minIndex: toIndex(min_index) } as const;
+  return api.router.query(call, cluster, () => request);
+}
+
+/** The result of a query of a log that exists. Throws the problems `log-not-found` and `log-gone`. */
+export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog>, log: string): R {
+  if (isNoLog(result)) throw refusalProblem({ reason: result.kind }, log);
+  return result;
+}
+
+function isNoLog(result: QueryResult): result is NoLog {
+  return result.kind === "log-not-found" || result.kind === "log-gone";
+}
+
+/** The outcome of a command. Throws the problems of `Router.command`, and those of refusals. */
+export async function carryOut<C extends Command>(
+  { api, call, cluster }: Visit,
+  command: C,
+  explain: (refusal: Refusal, log: string) => Problem = refusalProblem,
+): Promise<DoneOutcome<C>> {
+  const outcome = await api.router.command(call, cluster, command);
+  if (!isRefused(outcome)) return outcome;
+  const { refusal }: Refused = outcome;
+  throw explain(refusal, command.name);
+}
+
+/**
+ * Replicas do not know the leader's time. If a log's time may be over, the leader is asked, at any consistency of the
+ * read. `touch`: it is being read, so its time to live begins again. Throws the problems `log-not-found` and
+ * `log-gone`, and those of `Router.command`.
+ */
+export async function renew(
+  visit: Visit,
+  name: string,
+  { ttlSeconds, expiresAt }: Settings,
+  touch: boolean,
+): Promise<void> {
+  if (ttlSeconds === null && expiresAt === null) return;
+  await carryOut(visit, { kind: "renew", name, touch });
+}
+
+/**
+ * How long a reader may wait at once, ms, of the `waitMs` that it asks for: at most half of the log's time to live, so
+ * that a reader that continues at once keeps the log alive.
+ */
+export function waitWithin({ ttlSeconds }: Settings, waitMs: number): number {
+  return ttlSeconds === null ? waitMs : Math.min(waitMs, ttlSeconds * 500);
+}
+
+/** How often one request may renew a log. Each renewal is a write, so a short time to live must cost more requests, not only more writes. */
+const renewalsMax = 8;
+
+/** How long a request that would last `ms` may follow a log, ms. After that its reader asks again. */
+export const lastsWithin = (settings: Settings, ms: number): number =>
+  Math.min(ms, renewalsMax * waitWithin(settings, ms));
+
+/** A log, and the committed index as of which this is true. */
+interface Described {
+  readonly log: Description;
+  readonly index: Index;
+}
+
+/**
+ * A log whose time is not over. `touch`: it counts as read. Throws the problems `log-not-found` and `log-gone`, and
+ * those of a query, and for a log with a time to live or an expiry also those of a command.
+ */
+export async function describeLog(
+  visit: Visit,
+  name: string,
+  options: Consistency,
+  touch: boolean,
+): Promise<Described> {
+  const answer = await ask(visit, { kind: "describe", name }, options);
+  const log = found(answer, name);
+  await renew(visit, name, log.state, touch);
+  return { log, index: answer.index };
+}
+
+type Freshness = Omit<Consistency, "timeout_ms">;
+
+/** How often nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. */
+const partsMax = 400;
+
+/** What a cluster holds for a prefix. */
+export interface Holdings extends Usage {
+  readonly prefix: string;
+  /** The limits that an administrator has set for exactly this prefix. */
+  readonly limits: Limits;
+  /** False: it has more logs than were counted. */
+  readonly isComplete: boolean;
+}
+
+/** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
+export function holdingsOf(
+  at: Visit,
+  prefixes: readonly string[],
+  freshness: Freshness,
+): Promise<readonly Holdings[]> {
+  return Promise.all(prefixes.map((prefix) => count(at, prefix, partsMax / prefixes.length, freshness)));
+}
+
+async function count(at: Visit, prefix: string, parts: number, freshness: Freshness): Promise<Holdings> {
+  const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
+  const { result, index } = await ask(at, first, freshness);
+  const [document] = result.kind === "documents" ? result.documents : [];
+  const limits = document?.key === prefix ? decodeLimits(document.value) : noLimits;
+  let [logs, bytes] = [0, 0];
+  let after: string | null = "";
+  for (let part = 0; part < parts && after !== null; part += 1) {
+    const query: UsageQuery = { kind: "usage", prefix, after };
+    const { result: counted } = await ask(at, query, { consistency: "local", min_index: index });
+    logs += counted.logs;
+    bytes += counted.bytes;
+    after = counted.next;
+  }
+  return { prefix, limits, logs, bytes, isComplete: after === null };
+}
+
+/** The subscriptions of all tenants whose prefixes begin with this one. `owners`: see `ownersIn`. */
+export function subscriptionsWithin(prefix: string, owners: ReadonlyMap<string, number>): number {
+  return [...owners].reduce((sum, [owner, count]) => (owner.startsWith(prefix) ? sum + count : sum), 0);
 }

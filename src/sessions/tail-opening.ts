@@ -2,8 +2,8 @@ import type { TailPosition } from "../node/reading/replica.ts";
 import { toIndex } from "../raft/types.ts";
 import { failureProblem } from "../routing/attempts.ts";
 import { assertWithin, type FoundPage } from "../routing/page-reader.ts";
-import { found } from "../routing/query.ts";
 import { refusalProblem } from "../routing/refusal.ts";
+import { found } from "../routing/visit.ts";
 import { type Answer, type Failure, isFailure, type PageStart } from "../transport/protocol.ts";
 import { type AskableNode, askPatiently } from "./ask.ts";
 

@@ -22,7 +22,7 @@ export class TimberlineNode extends NodeObject {
   protected override async askCatalogue(cluster: string): Promise<Deletion | null> {
     const [{ truthOf }, { ownCalls }] = await Promise.all([
       import("../routing/deletion.ts"),
-      import("../routing/own-calls.ts"),
+      import("../routing/isolate.ts"),
     ]);
     const { api, begin } = ownCalls(this.env as Env);
     return truthOf(api, begin(), cluster);

@@ -1,7 +1,6 @@
 import { Problem } from "../http/problem.ts";
 import type { CreateCommand, LogState } from "../log/types.ts";
-import { ask, newest } from "../routing/query.ts";
-import type { Visit } from "../routing/visit.ts";
+import { ask, newest, type Visit } from "../routing/visit.ts";
 
 /** Throws why a stream was not created. If one of other settings exists, the problem says which ones differ. */
 export async function explainExisting(visit: Visit, command: CreateCommand, error: unknown): Promise<never> {

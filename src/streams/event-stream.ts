@@ -1,6 +1,6 @@
 import { Problem } from "../http/problem.ts";
 import type { LogId } from "../log/types.ts";
-import { lastsWithin } from "../routing/renewal.ts";
+import { lastsWithin } from "../routing/visit.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 

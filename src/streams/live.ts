@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
 import { paidBody, paidPages } from "../http/payer.ts";
 import type { PageReader } from "../routing/page-reader.ts";
-import { lastsWithin } from "../routing/renewal.ts";
+import { lastsWithin } from "../routing/visit.ts";
 import type { World } from "../routing/world.ts";
 import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";

@@ -8,7 +8,7 @@ import { paidBody } from "../http/payer.ts";
 import { readHeaders } from "../http/records-out/read-parameters.ts";
 import { invalidRequest, queryOf, validated } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
-import type { Api } from "../routing/context.ts";
+import type { Api } from "../routing/visit.ts";
 import type { Page } from "../transport/protocol.ts";
 import { kindOf } from "./content-type.ts";
 import { CURSOR_MAX } from "./cursor.ts";

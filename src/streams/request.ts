@@ -1,8 +1,6 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
-import type { Api } from "../routing/context.ts";
-import { newest } from "../routing/query.ts";
-import { type Visit, visit } from "../routing/visit.ts";
+import { type Api, newest, type Visit, visit } from "../routing/visit.ts";
 
 /** How long a request may take, ms, without its wait. */
 export const REQUEST_TIMEOUT_MS = 10_000;

@@ -4,7 +4,7 @@ import { prefixOf } from "../http/env.ts";
 import type { LazyApp } from "../http/lazy-app.ts";
 import { Problem } from "../http/problem.ts";
 import { routingPath, type Scope, scopes, streamPaths } from "../http/scope.ts";
-import type { Api } from "../routing/context.ts";
+import type { Api } from "../routing/visit.ts";
 import { streamsFace } from "./cross-origin.ts";
 import { protocolErrors } from "./subscriptions/errors.ts";
 

@@ -1,6 +1,6 @@
 import type { Routes } from "../http/lazy-app.ts";
 import type { Scope } from "../http/scope.ts";
-import type { Api } from "../routing/context.ts";
+import type { Api } from "../routing/visit.ts";
 import { append, appendRoute } from "./append.ts";
 import { create, createRoute } from "./create.ts";
 import { headRoute } from "./head.ts";

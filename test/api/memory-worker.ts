@@ -7,7 +7,7 @@ import { RESTORE_BODY_BYTES_MAX } from "../../src/api/clusters/restore-input.ts"
 import { createWholeApp } from "../../src/app.ts";
 import type { Env } from "../../src/http/env.ts";
 import { pack } from "../../src/log/packed.ts";
-import { createApi } from "../../src/routing/context.ts";
+import { createApi } from "../../src/routing/visit.ts";
 import { parseMessage } from "../../src/sessions/input.ts";
 import { FakeNodes } from "./fake-nodes.ts";
 

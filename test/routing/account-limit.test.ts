@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { objectNodes } from "../../src/routing/object-nodes.ts";
+import { objectNodes } from "../../src/routing/isolate.ts";
 import * as shortBody from "../../src/transport/calls.ts";
 import { Harness, problem } from "../api/harness.ts";
 

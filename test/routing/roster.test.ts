@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
 import { clusterOf } from "../../src/routing/cluster.ts";
-import { Roster } from "../../src/routing/roster.ts";
+import { Roster } from "../../src/routing/targets.ts";
 import type { Members } from "../../src/transport/protocol.ts";
 
 const cluster = clusterOf("main", ["oc", "me", "afr"]);

@@ -2,8 +2,7 @@ import { encodePart, type Part } from "../../backup/parts.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import type { Entry, Index } from "../../raft/types.ts";
-import { ask } from "../../routing/query.ts";
-import type { Visit } from "../../routing/visit.ts";
+import { ask, type Visit } from "../../routing/visit.ts";
 import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
 
 const partBytesMax = 1_048_576;

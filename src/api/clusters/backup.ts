@@ -10,9 +10,7 @@ import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import { toIndex } from "../../raft/types.ts";
-import type { Api } from "../../routing/context.ts";
-import { newest } from "../../routing/query.ts";
-import { type Visit, visit } from "../../routing/visit.ts";
+import { type Api, newest, type Visit, visit } from "../../routing/visit.ts";
 import { BackupSource } from "./backup-source.ts";
 
 const backupQuery = z.strictObject({

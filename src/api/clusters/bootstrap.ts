@@ -14,9 +14,9 @@ import {
   mainRegions,
   NODES_MAX,
 } from "../../routing/cluster.ts";
-import type { Api } from "../../routing/context.ts";
 import { unlisted } from "../../routing/directory.ts";
 import { regions } from "../../routing/regions.ts";
+import type { Api } from "../../routing/visit.ts";
 import { type Call, callOf } from "../../routing/world.ts";
 import { clusterOutput, outputOf } from "./output.ts";
 

@@ -4,8 +4,8 @@ import { clusterName, deadlineQuery } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
 import { deleteCluster, undeleteCluster } from "../../routing/deletion.ts";
+import type { Api } from "../../routing/visit.ts";
 import { callOf } from "../../routing/world.ts";
 import { clusterOutput, listedOutput, listedOutputOf, outputOf } from "./output.ts";
 

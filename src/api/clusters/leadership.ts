@@ -5,11 +5,10 @@ import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
+import { statusOf } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
-import type { Api } from "../../routing/context.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
-import { statusOf } from "../../routing/survey.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import { ELECTION_TIMEOUT_MS } from "../../transport/time.ts";
 

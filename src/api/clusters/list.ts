@@ -3,7 +3,7 @@ import { errorResponses } from "../../http/openapi.ts";
 import { deadlineQuery } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { callOf } from "../../routing/world.ts";
 import { listedOutput, listedOutputOf, outputOf } from "./output.ts";
 

@@ -7,9 +7,8 @@ import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
-import type { Api } from "../../routing/context.ts";
 import { regions } from "../../routing/regions.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { type AskedChange, changeMembers } from "./members-change.ts";
 

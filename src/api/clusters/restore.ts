@@ -6,9 +6,8 @@ import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { isRefused } from "../../log/outcome.ts";
 import { failureProblem } from "../../routing/attempts.ts";
-import type { Api } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import { RESTORE_BODY_BYTES_MAX, restoreCommands } from "./restore-input.ts";
 
 /** `POST …/clusters/{cluster}/restore`. */

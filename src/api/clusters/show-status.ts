@@ -3,8 +3,7 @@ import { errorResponses } from "../../http/openapi.ts";
 import { clusterName, deadlineQuery } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import { clusterStatus, statusOutput } from "./status.ts";
 
 /** `GET /v1/clusters/{cluster}`. */

@@ -10,11 +10,17 @@ import * as z from "../../http/zod.ts";
 import { decodeLimits, encodeLimits, hasLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";
 import { createCommand } from "../../log/state.ts";
-import { carryOut } from "../../routing/carry-out.ts";
-import type { Api } from "../../routing/context.ts";
-import { ask, newest } from "../../routing/query.ts";
-import { type Holdings, holdingsOf, subscriptionsWithin } from "../../routing/tenants.ts";
-import { type Visit, visit } from "../../routing/visit.ts";
+import {
+  type Api,
+  ask,
+  carryOut,
+  type Holdings,
+  holdingsOf,
+  newest,
+  subscriptionsWithin,
+  type Visit,
+  visit,
+} from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
 import type { TenantMeasures } from "../../transport/status.ts";
 import { surveyCluster } from "./status.ts";

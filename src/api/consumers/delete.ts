@@ -6,11 +6,8 @@ import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { consumerIn } from "../../log/documents.ts";
 import type { Document } from "../../log/view.ts";
-import { carryOut } from "../../routing/carry-out.ts";
-import type { Api } from "../../routing/context.ts";
-import { newest } from "../../routing/query.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { type Visit, visit } from "../../routing/visit.ts";
+import { type Api, carryOut, newest, type Visit, visit } from "../../routing/visit.ts";
 import { consumerDocument, consumerNotFound } from "./documents.ts";
 import { expectedVersion, versionHeaders } from "./input.ts";
 

@@ -1,9 +1,7 @@
 import { Problem } from "../../http/problem.ts";
 import { consumerKey } from "../../log/documents.ts";
 import type { Document } from "../../log/view.ts";
-import { describeLog } from "../../routing/describe.ts";
-import { ask, type Consistency, found } from "../../routing/query.ts";
-import type { Visit } from "../../routing/visit.ts";
+import { ask, type Consistency, describeLog, found, type Visit } from "../../routing/visit.ts";
 import type { DocumentsQuery } from "../../transport/protocol.ts";
 
 /** Some of a log's consumers, in the order of their names. Throws the problems of `describeLog`. */

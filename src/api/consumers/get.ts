@@ -4,8 +4,7 @@ import { consistencyQuery, consumerParams } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import { consumerDocument } from "./documents.ts";
 import { consumerAnswer, documentOutput, versionTag } from "./output.ts";
 

@@ -12,8 +12,7 @@ import { serve } from "../../http/route.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { CONSUMER_PREFIX, consumerKey } from "../../log/documents.ts";
-import type { Api } from "../../routing/context.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import { consumerDocuments } from "./documents.ts";
 import { consumerOutput, documentOutput } from "./output.ts";
 

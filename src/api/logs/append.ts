@@ -17,9 +17,7 @@ import type { Scope } from "../../http/scope.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { appendCommand } from "../../log/state.ts";
-import { carryOut } from "../../routing/carry-out.ts";
-import type { Api } from "../../routing/context.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, carryOut, visit } from "../../routing/visit.ts";
 
 const appendQuery = z.strictObject({
   ...deadlineQuery,

@@ -5,9 +5,7 @@ import { deadlineQuery, logParams } from "../../http/parameters.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";
-import { carryOut } from "../../routing/carry-out.ts";
-import type { Api } from "../../routing/context.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, carryOut, visit } from "../../routing/visit.ts";
 
 const position = z.int().min(0);
 

@@ -8,9 +8,7 @@ import type { Scope } from "../../http/scope.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { createCommand } from "../../log/state.ts";
-import { carryOut } from "../../routing/carry-out.ts";
-import type { Api } from "../../routing/context.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, carryOut, visit } from "../../routing/visit.ts";
 import { logInput, settingsOf } from "./input.ts";
 import { createdOutput, stateOf } from "./output.ts";
 

@@ -4,9 +4,7 @@ import { deadlineQuery, logParams } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import { carryOut } from "../../routing/carry-out.ts";
-import type { Api } from "../../routing/context.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, carryOut, visit } from "../../routing/visit.ts";
 
 /** `DELETE …/logs/{log}`. */
 export function deleteRoute(routes: Routes, api: Api, scope: Scope): void {

@@ -4,9 +4,7 @@ import { consistencyQuery, logParams } from "../../http/parameters.ts";
 import { describe, type Operation, serve } from "../../http/route.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
-import { describeLog } from "../../routing/describe.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, describeLog, visit } from "../../routing/visit.ts";
 import { logOf, logOutput } from "./output.ts";
 
 const headers = {

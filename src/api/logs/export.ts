@@ -10,10 +10,8 @@ import { serve } from "../../http/route.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { toSeq } from "../../log/types.ts";
-import type { Api } from "../../routing/context.ts";
 import { assertWithin } from "../../routing/page-reader.ts";
-import { ask, found, newest } from "../../routing/query.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, ask, found, newest, visit } from "../../routing/visit.ts";
 import type { Exported, ExportedBatch } from "../../transport/protocol.ts";
 
 const pageBytesMax = 1_048_576;

@@ -3,7 +3,7 @@ import { fencingToken } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { change, changeOperation } from "./change.ts";
 
 const fenceInput = z

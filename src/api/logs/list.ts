@@ -17,9 +17,7 @@ import { serve } from "../../http/route.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";
-import type { Api } from "../../routing/context.ts";
-import { ask, type Consistency } from "../../routing/query.ts";
-import { type Visit, visit } from "../../routing/visit.ts";
+import { type Api, ask, type Consistency, type Visit, visit } from "../../routing/visit.ts";
 import type { Description, Logs, LogsQuery } from "../../transport/protocol.ts";
 import { logExample, logOf, logOutput } from "./output.ts";
 

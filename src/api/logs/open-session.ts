@@ -10,9 +10,7 @@ import { serve } from "../../http/route.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
-import type { Api } from "../../routing/context.ts";
-import { ask } from "../../routing/query.ts";
-import { visit } from "../../routing/visit.ts";
+import { type Api, ask, visit } from "../../routing/visit.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../sessions/open-socket.ts";
 import { messageDocs } from "./message-docs.ts";
 

@@ -1,7 +1,5 @@
 import { type AskedPage, isOf, keptHeaders, keptTag } from "../../http/records-out/page-response.ts";
-import { describeLog } from "../../routing/describe.ts";
-import type { Consistency } from "../../routing/query.ts";
-import type { Visit } from "../../routing/visit.ts";
+import { type Consistency, describeLog, type Visit } from "../../routing/visit.ts";
 
 /**
  * Checks that the page in `If-None-Match` is still valid (304, RFC 9110 §15.4.5), without reading it: it belongs to the

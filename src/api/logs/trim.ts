@@ -2,7 +2,7 @@ import type { Routes } from "../../http/lazy-app.ts";
 import { serve } from "../../http/route.ts";
 import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { change, changeOperation } from "./change.ts";
 
 const trimInput = z

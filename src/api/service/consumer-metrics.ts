@@ -1,7 +1,6 @@
 import { Problem } from "../../http/problem.ts";
 import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
-import { ask } from "../../routing/query.ts";
-import type { Visit } from "../../routing/visit.ts";
+import { ask, type Visit } from "../../routing/visit.ts";
 import type { Metric } from "./exposition.ts";
 
 /** Consumers of one log that are reported, at most: the first by name. Reading them is work for a node. */

@@ -1,6 +1,5 @@
 import { Problem } from "../../http/problem.ts";
-import { type Holdings, holdingsOf, subscriptionsWithin } from "../../routing/tenants.ts";
-import type { Visit } from "../../routing/visit.ts";
+import { type Holdings, holdingsOf, subscriptionsWithin, type Visit } from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
 import type { Metric } from "./exposition.ts";
 

@@ -3,7 +3,7 @@ import { type Action, allows, assertAllowed, authenticate, type Grant } from "..
 import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import { clusterNameIn } from "../../http/scope.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { targetsOf } from "./configuration.ts";
 import { subscriptionParams } from "./input.ts";
 import { documentsOf, parsed, subscriptionInPath } from "./request.ts";

@@ -1,8 +1,6 @@
 import type { OutcomeOf } from "../../log/outcome.ts";
 import type { Command } from "../../log/types.ts";
-import type { Api } from "../../routing/context.ts";
-import { ask, newest } from "../../routing/query.ts";
-import type { Visit } from "../../routing/visit.ts";
+import { type Api, ask, newest, type Visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import type { ResultOf } from "../../transport/answers.ts";
 import type { Carried, Query } from "../../transport/protocol.ts";

@@ -3,7 +3,7 @@ import type { AppEnv } from "../../http/env.ts";
 import { Problem } from "../../http/problem.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import { limitReached } from "../../routing/attempts.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { callOf } from "../../routing/world.ts";
 import { askDeliverer, delivererPaths } from "../../transport/deliverer.ts";
 import { TransportError } from "../../transport/transport-error.ts";

@@ -4,7 +4,7 @@ import { type AppEnv, isLocal } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { authorizeSubscription, authorizeTargets, idOf, readableSubscriptions } from "./access.ts";
 import type { KnownKeys } from "./caller-keys.ts";
 import { subscriptionInput, targetsOf } from "./configuration.ts";

@@ -2,7 +2,7 @@ import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../../http/env.ts";
 import { Alarm } from "../../node/object/alarm.ts";
 import { settle } from "../../routing/deletion.ts";
-import { ownCalls } from "../../routing/own-calls.ts";
+import { ownCalls } from "../../routing/isolate.ts";
 import { delivererPaths } from "../../transport/deliverer.ts";
 import { tenantShareOf } from "../../transport/pace.ts";
 import { backingOf } from "./backing.ts";

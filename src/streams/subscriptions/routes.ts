@@ -3,7 +3,7 @@ import { assertConfigured } from "../../http/auth/auth.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import type { Scope } from "../../http/scope.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { authorizeTargets } from "./access.ts";
 import { KnownKeys } from "./caller-keys.ts";
 import { controlRoutes } from "./control-routes.ts";

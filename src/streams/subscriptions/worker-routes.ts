@@ -4,7 +4,7 @@ import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
-import type { Api } from "../../routing/context.ts";
+import type { Api } from "../../routing/visit.ts";
 import { authorizeSubscription } from "./access.ts";
 import type { KnownKeys } from "./caller-keys.ts";
 import { ackInput, claimInput, wakeInput } from "./input.ts";

@@ -1,5 +1,5 @@
 import type { Env } from "../../../src/http/env.ts";
-import { createApi } from "../../../src/routing/context.ts";
+import { createApi } from "../../../src/routing/visit.ts";
 import { backingOf } from "../../../src/streams/subscriptions/backing.ts";
 import type { RegistryParts } from "../../../src/streams/subscriptions/registry.ts";
 import { serve } from "../../../src/streams/subscriptions/serve.ts";

@@ -1,0 +1,158 @@
+import { type ConfigurationMark, compareMarks } from "../raft/configuration.ts";
+import { toIndex } from "../raft/types.ts";
+import type { NodeAddress } from "../transport/calls.ts";
+import type { Failure, Members } from "../transport/protocol.ts";
+import type { Cluster } from "./cluster.ts";
+
+/** The node to send a command to, and how. */
+export interface Target {
+  readonly node: NodeAddress;
+  /** It may hand the command on to the leader that it knows. Otherwise it answers itself, or names the leader. */
+  readonly mayHandOn: boolean;
+}
+
+interface Hint {
+  /** The last known leader. */
+  readonly leader: number | null;
+  /**
+   * A command was lost, maybe together with the leader. The other nodes may still consider that node the leader. They find
+   * out only by a command that they hand on. Once such a command is carried out, they know better.
+   */
+  readonly isDoubtful: boolean;
+}
+
+const noHint: Hint = { leader: null, isDoubtful: false };
+
+/**
+ * The leaders of clusters, as this isolate last heard. Only a hint. A node that answers a direct request must be the
+ * leader; a node that hands on need not be.
+ */
+export class LeaderHints {
+  readonly #hints = new Map<string, Hint>();
+  readonly #silent: SilentNodes;
+
+  constructor(silent: SilentNodes) {
+    this.#silent = silent;
+  }
+
+  /** The last known leader of a cluster. */
+  leader(cluster: Cluster): NodeAddress | null {
+    const { leader } = this.#of(cluster);
+    return cluster.members.find((member) => member.id === leader) ?? null;
+  }
+
+  /** Where a command goes first. `order` gives the members, the preferred one first. */
+  first(cluster: Cluster, order: () => readonly NodeAddress[]): Target {
+    const leader = this.leader(cluster);
+    if (leader !== null) return { node: leader, mayHandOn: false };
+    const [node] = this.#silent.forCommand(order());
+    if (node === undefined) throw new Error("a cluster has no members");
+    return { node, mayHandOn: this.#of(cluster).isDoubtful };
+  }
+
+  /** `target` carried out a command. */
+  answered(cluster: Cluster, { node, mayHandOn }: Target): void {
+    this.#hints.set(cluster.name, { leader: mayHandOn ? null : node.id, isDoubtful: false });
+  }
+
+  /** `target` did not carry it out. Returns where the command may go next. */
+  failed(cluster: Cluster, order: readonly NodeAddress[], target: Target, failure: Failure): Target {
+    const isLost = failure.reason === "outcome-unknown";
+    const isDoubtful = isLost || this.#of(cluster).isDoubtful;
+    const named = cluster.members.find((member) => member.id === failure.leader);
+    const isNamed = !isLost && named !== undefined && named.id !== target.node.id;
+    if (isNamed && !(isDoubtful && this.#silent.has(named))) {
+      this.#hints.set(cluster.name, { leader: named.id, isDoubtful });
+      return { node: named, mayHandOn: false };
+    }
+    this.#hints.set(cluster.name, { leader: null, isDoubtful });
+    return { node: this.#after(target.node, order), mayHandOn: true };
+  }
+
+  #after(node: NodeAddress, order: readonly NodeAddress[]): NodeAddress {
+    const at = order.findIndex(({ id }) => id === node.id);
+    return this.#silent.forCommand([...order.slice(at + 1), ...order.slice(0, at)])[0] ?? node;
+  }
+
+  #of(cluster: Cluster): Hint {
+    return this.#hints.get(cluster.name) ?? noHint;
+  }
+}
+
+/** How long reads leave out a silent node, ms. Then one of them finds out whether it is back. */
+const silentMs = 10_000;
+
+/**
+ * Nodes that did not answer when last asked. The others are asked before them: waiting for a lost node costs half of a
+ * read's time, and the outcome of an append.
+ */
+export class SilentNodes {
+  /** When a read may ask each again. */
+  readonly #askAt = new Map<string, number>();
+
+  /** While a silent node is asked again, others do not wait for it too. */
+  asked(node: NodeAddress, now: number): void {
+    if (this.has(node)) this.missed(node, now);
+  }
+
+  missed(node: NodeAddress, now: number): void {
+    this.#askAt.set(nameOf(node), now + silentMs);
+  }
+
+  answered(node: NodeAddress): void {
+    this.#askAt.delete(nameOf(node));
+  }
+
+  has(node: NodeAddress): boolean {
+    return this.#askAt.has(nameOf(node));
+  }
+
+  /** The nodes for a read: the silent ones last, unless it is time to ask them again. */
+  forRead(nodes: readonly NodeAddress[], now: number): readonly NodeAddress[] {
+    return lastIf(nodes, (node) => now < (this.#askAt.get(nameOf(node)) ?? 0));
+  }
+
+  /** The nodes for a command while no leader is known: the silent ones last, however long they are silent. */
+  forCommand(nodes: readonly NodeAddress[]): readonly NodeAddress[] {
+    return lastIf(nodes, (node) => this.has(node));
+  }
+}
+
+const nameOf = ({ cluster, id }: NodeAddress): string => `${cluster}/${id}`;
+
+function lastIf(
+  nodes: readonly NodeAddress[],
+  isSilent: (node: NodeAddress) => boolean,
+): readonly NodeAddress[] {
+  return [...nodes.filter((node) => !isSilent(node)), ...nodes.filter(isSilent)];
+}
+
+/**
+ * The members of clusters, as this isolate last heard from their nodes. Each node, even a removed one, tells its
+ * members to a caller that knows older ones. So a caller that knows any node that ever was a member finds the present
+ * members, step by step.
+ */
+export class Roster {
+  readonly #newest = new Map<string, { readonly cluster: Cluster; readonly mark: ConfigurationMark }>();
+
+  /**
+   * The cluster with its present members, or those of its bootstrap if nothing newer is known. A new object after each
+   * change.
+   */
+  present(cluster: Cluster): Cluster {
+    return this.#newest.get(cluster.name)?.cluster ?? cluster;
+  }
+
+  /** The configuration of these members. */
+  mark({ name }: Cluster): ConfigurationMark {
+    return this.#newest.get(name)?.mark ?? { recoveryTerm: 0, index: toIndex(0) };
+  }
+
+  /** A node reported its members. Late reports of older members are ignored. */
+  learn(cluster: Cluster, { members, configurationIndex, recoveryTerm }: Members): void {
+    const mark = { recoveryTerm, index: configurationIndex };
+    if (compareMarks(mark, this.mark(cluster)) <= 0) return;
+    const addresses = members.map((member) => ({ cluster: cluster.name, ...member }));
+    this.#newest.set(cluster.name, { cluster: { ...cluster, members: addresses }, mark });
+  }
+}
