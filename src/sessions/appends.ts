@@ -1,11 +1,12 @@
 import type { Appended } from "../log/outcome.ts";
 import { appendCommand } from "../log/state.ts";
 import type { AppendCommand } from "../log/types.ts";
+import { queuedBytesOf } from "../node/requests/load.ts";
 import { refusalProblem } from "../routing/refusal.ts";
-import { AppendQueue } from "./append-queue.ts";
-import type { AskableNode } from "./ask.ts";
+import type { AnswerOf } from "../transport/answers.ts";
+import type { CommandRequest } from "../transport/protocol.ts";
+import { type AskableNode, answered, askInOrder } from "./ask.ts";
 import type { AppendMessage } from "./input.ts";
-import { answered } from "./tail-opening.ts";
 
 /** The appends of one session. */
 export class SessionAppends {
@@ -42,4 +43,86 @@ function commandOf(message: AppendMessage): AppendCommand {
     fencingToken: message.fencing_token ?? null,
     closes: message.close,
   });
+}
+
+type AppendAnswer = AnswerOf<CommandRequest<AppendCommand>>;
+
+interface Waiting {
+  readonly command: AppendCommand;
+  /** When it came, ms since the epoch. */
+  readonly at: number;
+  readonly resolve: (answer: AppendAnswer) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/**
+ * A client with many appends under way gets many answers at once, and then sends as many appends. The next call waits so
+ * long for them, ms: otherwise the first would go alone, and each call costs more than its appends.
+ */
+const gatherMs = 1;
+
+/** The size of one call, unless its first append alone has more, bytes. A larger call could take the room that tenants share. */
+const callBytesMax = 2_097_152;
+
+/**
+ * Keeps the appends of one session to one log in their order. Two calls may overtake each other on their way to the
+ * leader, so only one is under way at a time. Appends that come meanwhile go together in the next.
+ */
+export class AppendQueue {
+  readonly #node: AskableNode;
+  /** The waiting appends of each log that is at work. */
+  readonly #logs = new Map<string, Waiting[]>();
+  /** How many appends went together in the last call. */
+  #together = 1;
+  #isOver = false;
+
+  constructor(node: AskableNode) {
+    this.#node = node;
+  }
+
+  append(command: AppendCommand): Promise<AppendAnswer> {
+    return new Promise((resolve, reject) => {
+      const one = { command, at: this.#node.now(), resolve, reject };
+      const waiting = this.#logs.get(command.name);
+      if (waiting === undefined) void this.#work(command.name, [one]);
+      else waiting.push(one);
+    });
+  }
+
+  /** The client is gone. Appends that have not been sent never are. */
+  end(): void {
+    this.#isOver = true;
+  }
+
+  /** Sends what waits, until nothing does. */
+  async #work(log: string, waiting: Waiting[]): Promise<void> {
+    this.#logs.set(log, waiting);
+    while (waiting.length > 0) {
+      if (this.#together > 1) await this.#node.pause(gatherMs);
+      const appends = waiting.splice(0, fitting(waiting));
+      this.#together = appends.length;
+      await this.#ask(appends);
+    }
+    this.#logs.delete(log);
+  }
+
+  async #ask(appends: readonly Waiting[]): Promise<void> {
+    const origin = { beganAt: appends[0]?.at ?? this.#node.now(), isGone: () => this.#isOver };
+    try {
+      const commands = appends.map(({ command }) => command);
+      await askInOrder(this.#node, commands, origin, (at, answer) => appends[at]?.resolve(answer));
+    } catch (error) {
+      for (const { reject } of appends) reject(error);
+    }
+  }
+}
+
+/** How many of the waiting appends go into the next call. */
+function fitting(waiting: readonly Waiting[]): number {
+  let bytes = 0;
+  const beyond = waiting.findIndex(({ command }) => {
+    bytes += queuedBytesOf(command);
+    return bytes > callBytesMax;
+  });
+  return beyond === -1 ? waiting.length : Math.max(1, beyond);
 }

@@ -1,10 +1,13 @@
 import { type Problem, problemBody } from "../http/problem.ts";
+import { eachRecord, pageBytes, RecordJson } from "../http/records-out/page-body.ts";
 import { appendedJson } from "../http/records-out/schemas.ts";
+import { ByteWriter } from "../log/bytes.ts";
 import type { Appended } from "../log/outcome.ts";
 import type { TailEnd, TailPosition } from "../node/reading/replica.ts";
+import type { Page } from "../transport/protocol.ts";
 import type { Subject } from "./input.ts";
 import type { ServerMessage } from "./output.ts";
-import { sessionLimits } from "./protocol.ts";
+import { type Face, sessionLimits } from "./protocol.ts";
 
 /** The first message of a session: the limits for its client. */
 export const welcomeText = textOf({
@@ -40,7 +43,7 @@ export function errorText(subject: Subject, problem: Problem, prefix?: string): 
 }
 
 /** A tail has ended. `next` is the first record that was not sent. */
-export function endText(tail: number, why: TailEnd, next: number): string {
+function endText(tail: number, why: TailEnd, next: number): string {
   switch (why.kind) {
     case "closed":
     case "deleted":
@@ -55,4 +58,88 @@ export function endText(tail: number, why: TailEnd, next: number): string {
 
 function textOf(message: ServerMessage): string {
   return JSON.stringify(message);
+}
+
+/** The records of a page as they are sent, and the credit that they use, bytes. */
+interface TailOutput {
+  readonly message: string | Uint8Array;
+  readonly bytes: number;
+}
+
+/** The format of a tail's output. */
+export interface TailFormat {
+  records(tail: number, page: Page): TailOutput;
+  /** Null: it ends without a message. */
+  end(tail: number, why: TailEnd, next: number): string | Uint8Array | null;
+}
+
+/** Messages of a session; the credit counts the bytes of the records as they are sent. */
+export const messageFormat: TailFormat = {
+  records(tail, page) {
+    const kept = onceForAll(messages, page, () => ({ tail, output: recordsOutput(tail, page) }));
+    return kept.tail === tail ? kept.output : recordsOutput(tail, page);
+  },
+  end: endText,
+};
+
+/** Server-sent events; the credit counts their bytes. */
+const eventFormat: TailFormat = {
+  records(_tail, page) {
+    const message = onceForAll(chunks, page, pageEvents);
+    return { message, bytes: message.length };
+  },
+  end(_tail, why, next) {
+    if (why.kind === "dropped" || why.kind === "unreadable") return null;
+    const more = why.kind === "trimmed" ? { earliest: why.earliest } : {};
+    return utf8.encode(`id: ${next}\nevent: ${why.kind}\ndata: ${JSON.stringify({ next, ...more })}\n\n`);
+  },
+};
+
+/** A bell rings once: its message uses all of its credit. If the tail ends, the end of the socket tells that. */
+const bellFormat: TailFormat = { records: () => ({ message: "news", bytes: 1 }), end: () => null };
+
+export const formats: Readonly<Record<Face, TailFormat>> = {
+  session: messageFormat,
+  tail: messageFormat,
+  events: eventFormat,
+  bell: bellFormat,
+};
+
+const utf8 = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/** Most sessions have one tail, with the same number. The messages of other numbers are not kept: there may be thousands. */
+const messages = new WeakMap<Page, { readonly tail: number; readonly output: TailOutput }>();
+const texts = new WeakMap<Page, { readonly text: string; readonly bytes: number }>();
+const chunks = new WeakMap<Page, Uint8Array>();
+
+/** A page goes to all subscribers at the same place, and is formatted only once. */
+function onceForAll<T>(made: WeakMap<Page, T>, page: Page, make: (page: Page) => T): T {
+  const before = made.get(page);
+  if (before !== undefined) return before;
+  const value = make(page);
+  made.set(page, value);
+  return value;
+}
+
+function recordsOutput(tail: number, page: Page): TailOutput {
+  const { text, bytes } = onceForAll(texts, page, pageText);
+  return { message: `{"kind":"records","tail":${tail},${text}`, bytes };
+}
+
+function pageText(page: Page): { readonly text: string; readonly bytes: number } {
+  const end = `],"next":${page.next},"log_tail":${page.tail},"bytes":`;
+  const sent = pageBytes(page, "json", '"records":[', end);
+  return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
+}
+
+/** The id is the sequence number after the record, so that `Last-Event-ID` says where to continue. */
+function pageEvents(page: Page): Uint8Array {
+  const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
+  const json = new RecordJson(out, { isLine: true });
+  eachRecord(page, (batch, seq, timestamp) => {
+    out.text(`id: ${seq + 1}\nevent: record\ndata: `);
+    json.write(batch, seq, timestamp);
+    out.text("\n\n");
+  });
+  return out.finish();
 }

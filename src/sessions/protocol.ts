@@ -1,3 +1,7 @@
+import type { Grant } from "../http/auth/auth.ts";
+import type { TailPosition } from "../node/reading/replica.ts";
+import type { Carried } from "../transport/protocol.ts";
+
 /** The version of the messages, as `Sec-WebSocket-Protocol` (RFC 6455 §1.9). */
 export const SESSION_PROTOCOL = "timberline.v1";
 
@@ -37,3 +41,49 @@ export const closeCodes = {
   trimmed: 4001,
   deleted: 4002,
 } as const;
+
+/** The purpose of a socket: a session, one tail of a client, one tail that the Worker turns into events, or one that only tells it of news. */
+export type Face = "session" | "tail" | "events" | "bell";
+
+/**
+ * What the Worker, which has checked the token, tells the node about a socket. The requests of the socket carry the same as
+ * the one that opened it.
+ */
+export interface SocketOpening extends Carried {
+  readonly face: Face;
+  readonly cluster: string;
+  /** The path that leads to the API, for the types of problems. */
+  readonly prefix?: string;
+  /** The client's permissions. */
+  readonly grant: Grant;
+  /** The sub-protocol to agree on; null if the client named none. */
+  readonly protocol: string | null;
+  /** Where the one tail begins; null in a session. */
+  readonly position: TailPosition | null;
+}
+
+export interface SavedTail extends TailPosition {
+  /** Its client's number for it. */
+  readonly id: number;
+}
+
+/** All that a session needs after the object has lost its memory. Stored with the socket. */
+export interface SessionState extends Carried {
+  readonly face: Face;
+  readonly cluster: string;
+  readonly prefix?: string;
+  readonly grant: Grant;
+  readonly tails: readonly SavedTail[];
+}
+
+/** The number of the tail of a socket that has only one. */
+export const ONLY_TAIL = 0;
+
+/** The tenant whose unread bytes a socket adds to. A bell has none: it sends one word, which the Worker reads at once. */
+export const readerOf = ({ face, tenant = "" }: Pick<SessionState, "face" | "tenant">): string =>
+  face === "bell" ? "" : tenant;
+
+export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
+
+/** Decodes what `encodeOpening` gave. It always comes from the Worker. */
+export const decodeOpening = (text: string): SocketOpening => JSON.parse(text) as SocketOpening;

@@ -3,11 +3,11 @@ import { internalProblem, Problem } from "../http/problem.ts";
 import type { FanOut } from "../node/reading/fan-out.ts";
 import type { TailEnd, TailPosition } from "../node/reading/replica.ts";
 import { failureProblem } from "../routing/attempts.ts";
+import { lowered } from "../soft-invariant.ts";
 import { costMs, type Shares } from "../transport/pace.ts";
 import type { Carried, Request } from "../transport/protocol.ts";
-import { AnswerOrder } from "./answer-order.ts";
 import { SessionAppends } from "./appends.ts";
-import type { AskableNode } from "./ask.ts";
+import { type AskableNode, openTail } from "./ask.ts";
 import {
   type AppendMessage,
   parseMessage,
@@ -15,14 +15,18 @@ import {
   subjectOf,
   type TailMessage,
 } from "./input.ts";
-import { appendedText, errorText, pongText, tailingText, untailedText, welcomeText } from "./messages.ts";
-import { closeCodes, sessionLimits } from "./protocol.ts";
-import { type RequestResult, requestLine } from "./request-line.ts";
-import { ONLY_TAIL, readerOf, type SessionState } from "./state.ts";
-import type { SessionTail, TailHome } from "./tail.ts";
-import { formats, type TailFormat } from "./tail-format.ts";
-import { openTail } from "./tail-opening.ts";
-import { SessionTails } from "./tails.ts";
+import {
+  appendedText,
+  errorText,
+  formats,
+  pongText,
+  type TailFormat,
+  tailingText,
+  untailedText,
+  welcomeText,
+} from "./messages.ts";
+import { closeCodes, ONLY_TAIL, readerOf, type SessionState, sessionLimits } from "./protocol.ts";
+import { type SessionTail, SessionTails, type TailHome } from "./tails.ts";
 import type { UnreadRoom } from "./unread.ts";
 
 /** A socket, as a session uses it. What is sent to a lost socket is lost. */
@@ -260,4 +264,48 @@ function askedFor(node: AskableNode, { tenant, limits }: Carried): AskableNode {
   const carried = { ...(tenant && { tenant }), ...(limits && { limits }) };
   const { now, pause } = node;
   return { now, pause, ask: <R extends Request>(request: R) => node.ask<R>({ ...request, ...carried }) };
+}
+
+/** Sends the answers of a session in the order of its requests. */
+class AnswerOrder {
+  #last: Promise<void> = Promise.resolve();
+  /** Requests without an answer yet. */
+  requests = 0;
+  /** Characters of their messages. */
+  characters = 0;
+
+  /** `answer` never fails. Its result is called when its turn has come. */
+  add(characters: number, answer: Promise<() => void>): void {
+    this.requests += 1;
+    this.characters += characters;
+    this.#last = this.#follow(this.#last, characters, answer);
+  }
+
+  async #follow(before: Promise<void>, characters: number, answer: Promise<() => void>): Promise<void> {
+    const give = await answer;
+    await before;
+    this.requests = lowered(this.requests, 1, "the requests of a session");
+    this.characters = lowered(this.characters, characters, "the queued characters of a session");
+    give();
+  }
+}
+
+interface RequestResult {
+  /** The kind of the answer, or the name of the problem. */
+  readonly outcome: string;
+  /** The first record that was appended, or is sent. */
+  readonly seq?: number;
+}
+
+/** A line for the log about a request of a session, like that of an HTTP request at its node; null without a trace. */
+function requestLine(
+  traceparent: string | undefined,
+  message: RequestMessage,
+  result: RequestResult,
+): object | null {
+  if (traceparent === undefined) return null;
+  const [, trace_id, request_id] = traceparent.split("-");
+  const log = "log" in message ? message.log : undefined;
+  const what = { request: message.kind, ...subjectOf(message), log };
+  return { kind: "served", trace_id, request_id, ...what, ...result };
 }

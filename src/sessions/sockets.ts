@@ -6,9 +6,15 @@ import { type AnswerOf, answerTo } from "../transport/answers.ts";
 import { costMs, Shares } from "../transport/pace.ts";
 import type { Answer, Request as NodeRequest } from "../transport/protocol.ts";
 import { pingText, pongText } from "./messages.ts";
-import { closeCodes } from "./protocol.ts";
+import {
+  closeCodes,
+  decodeOpening,
+  ONLY_TAIL,
+  readerOf,
+  type SessionState,
+  type SocketOpening,
+} from "./protocol.ts";
 import { Session, type SessionNode, type Wire } from "./session.ts";
-import { decodeOpening, ONLY_TAIL, readerOf, type SessionState, type SocketOpening } from "./state.ts";
 import { Unread } from "./unread.ts";
 
 /** Sockets of one tenant at one node, if it is alone. All tenants have less than twice as many: the platform's limit is 32,768. */

@@ -5,7 +5,7 @@ import { recordsOf } from "../http/records-out/page-body.ts";
 import { invalidRequest } from "../http/validation.ts";
 import { PageReader } from "../routing/page-reader.ts";
 import type { Api } from "../routing/visit.ts";
-import { openBell } from "../sessions/bell.ts";
+import { openBell } from "../sessions/open-socket.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import { kindOf } from "./content-type.ts";
 import { linearizable, visitStreams } from "./request.ts";

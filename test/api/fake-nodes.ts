@@ -16,7 +16,7 @@ import type { MembersChange } from "../../src/raft/membership.ts";
 import { createEntry } from "../../src/raft/messages.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
 import type { AskOptions, Nodes } from "../../src/routing/world.ts";
-import { decodeOpening, type SocketOpening } from "../../src/sessions/state.ts";
+import { decodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
 import type { Deletion, NodeAddress } from "../../src/transport/calls.ts";

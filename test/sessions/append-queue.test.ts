@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { AppendQueue } from "../../src/sessions/append-queue.ts";
+import { AppendQueue } from "../../src/sessions/appends.ts";
 import type { AskableNode } from "../../src/sessions/ask.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
 import type {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { messageFormat } from "../../src/sessions/tail-format.ts";
+import { messageFormat } from "../../src/sessions/messages.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 import { Leader } from "../node/leader.ts";
 import { appendTo } from "../storage/fixture.ts";

@@ -1,6 +1,6 @@
 import { everything } from "../../src/http/auth/auth.ts";
 import type { TailPosition } from "../../src/node/reading/replica.ts";
-import { encodeOpening, type SocketOpening } from "../../src/sessions/state.ts";
+import { encodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import { openSocket } from "../../src/transport/calls.ts";
 import { Conversation } from "../sockets/conversation.ts";
 import type { TestCluster } from "./cluster.ts";

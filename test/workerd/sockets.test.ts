@@ -6,7 +6,7 @@ import { toSeq } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
 import type { TailPosition } from "../../src/node/reading/replica.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { encodeOpening } from "../../src/sessions/state.ts";
+import { encodeOpening } from "../../src/sessions/protocol.ts";
 import { abortNode, openSocket } from "../../src/transport/calls.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";

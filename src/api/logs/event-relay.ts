@@ -1,6 +1,5 @@
 import { type Payer, readTooLate, UnreadBytes } from "../../http/payer.ts";
-import { TAIL_CREDIT } from "../../sessions/protocol.ts";
-import { ONLY_TAIL } from "../../sessions/state.ts";
+import { ONLY_TAIL, TAIL_CREDIT } from "../../sessions/protocol.ts";
 
 /** How long a stream is silent before it sends a sign of life, ms; at most twice as long. */
 export const SILENCE_MS = 15_000;

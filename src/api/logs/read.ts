@@ -23,7 +23,7 @@ import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { PageReader } from "../../routing/page-reader.ts";
 import { type Api, visit } from "../../routing/visit.ts";
-import { openBell } from "../../sessions/bell.ts";
+import { openBell } from "../../sessions/open-socket.ts";
 import { followByEvents, followBySocket } from "./follow.ts";
 import { messageDocs } from "./message-docs.ts";
 import { readingForm } from "./reading-form.ts";

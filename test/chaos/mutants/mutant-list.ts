@@ -4,7 +4,7 @@ import type { Mutant } from "../../simulation/mutants/mutant.ts";
 export const mutants: readonly Mutant[] = [
   {
     name: "an event has the id of its record",
-    file: "src/sessions/tail-format.ts",
+    file: "src/sessions/messages.ts",
     original: "seq + 1}",
     fault: "seq}",
   },
