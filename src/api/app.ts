@@ -1,8 +1,8 @@
-import type { MiddlewareHandler } from "hono";
+import type { Context, Hono, MiddlewareHandler } from "hono";
 import { getPath } from "hono/utils/url";
 import { hideQueryToken } from "../http/auth/credential.ts";
 import { finishBody } from "../http/body.ts";
-import { crossOrigin, nativeFace } from "../http/browsers/cross-origin.ts";
+import { crossOrigin, methodsAt, nativeFace } from "../http/browsers/cross-origin.ts";
 import { guardSiteLogin, refuseForeignPages } from "../http/browsers/origins.ts";
 import { type AppEnv, type Env, prefixOf } from "../http/env.ts";
 import { FaceRouter, LazyApp, type Routes } from "../http/lazy-app.ts";
@@ -11,7 +11,6 @@ import { logRequests } from "../http/request-log.ts";
 import { isStreamPath, type Scope, scopes } from "../http/scope.ts";
 import { Admission } from "../routing/admission.ts";
 import type { Api } from "../routing/visit.ts";
-import { notFound } from "./service/not-found.ts";
 
 /** Adds the routes of a module. */
 type Add = (routes: Routes, api: Api) => void;
@@ -19,34 +18,34 @@ type AddToScope = (routes: Routes, api: Api, scope: Scope) => void;
 
 /** Each module with the routes that it serves below each scope, in the order of the document. */
 const routesOfLogs: readonly (readonly [string, () => Promise<AddToScope>])[] = [
-  ["put /logs/{log}", async () => (await import("./logs/create.ts")).createRoute],
-  ["get /logs/{log}", async () => (await import("./logs/describe.ts")).describeRoute],
-  ["get /logs", async () => (await import("./logs/list.ts")).listRoute],
-  ["post /logs/{log}/fence", async () => (await import("./logs/fence.ts")).fenceRoute],
-  ["post /logs/{log}/trim", async () => (await import("./logs/trim.ts")).trimRoute],
-  ["post /logs/{log}/close", async () => (await import("./logs/close.ts")).closeRoute],
-  ["delete /logs/{log}", async () => (await import("./logs/delete.ts")).deleteRoute],
+  ["put /logs/{log}", async () => (await import("./logs/logs.ts")).createRoute],
+  ["get /logs/{log}", async () => (await import("./logs/logs.ts")).describeRoute],
+  ["get /logs", async () => (await import("./logs/logs.ts")).listRoute],
+  ["post /logs/{log}/fence", async () => (await import("./logs/change.ts")).fenceRoute],
+  ["post /logs/{log}/trim", async () => (await import("./logs/change.ts")).trimRoute],
+  ["post /logs/{log}/close", async () => (await import("./logs/change.ts")).closeRoute],
+  ["delete /logs/{log}", async () => (await import("./logs/logs.ts")).deleteRoute],
   ["post /logs/{log}/records", async () => (await import("./logs/append.ts")).appendRoute],
   ["get /logs/{log}/records", async () => (await import("./logs/read.ts")).readRoute],
   ["get /logs/{log}/export", async () => (await import("./logs/export.ts")).exportRoute],
   ["get /sessions", async () => (await import("./logs/open-session.ts")).openSessionRoute],
-  ["put /logs/{log}/consumers/{consumer}", async () => (await import("./consumers/put.ts")).putConsumerRoute],
-  ["get /logs/{log}/consumers/{consumer}", async () => (await import("./consumers/get.ts")).getConsumerRoute],
-  ["get /logs/{log}/consumers", async () => (await import("./consumers/list.ts")).listConsumersRoute],
+  ["put /logs/{log}/consumers/{consumer}", async () => (await import("./consumers.ts")).putConsumerRoute],
+  ["get /logs/{log}/consumers/{consumer}", async () => (await import("./consumers.ts")).getConsumerRoute],
+  ["get /logs/{log}/consumers", async () => (await import("./consumers.ts")).listConsumersRoute],
   [
     "delete /logs/{log}/consumers/{consumer}",
-    async () => (await import("./consumers/delete.ts")).deleteConsumerRoute,
+    async () => (await import("./consumers.ts")).deleteConsumerRoute,
   ],
 ];
 
 const cluster = "/v1/clusters/{cluster}";
 
 const otherRoutes: readonly (readonly [readonly string[], () => Promise<Add>])[] = [
-  [[`put ${cluster}`], async () => (await import("./clusters/bootstrap.ts")).bootstrapRoute],
-  [[`delete ${cluster}`], async () => (await import("./clusters/deletion.ts")).deleteClusterRoute],
-  [[`post ${cluster}/undelete`], async () => (await import("./clusters/deletion.ts")).undeleteClusterRoute],
-  [[`get ${cluster}`], async () => (await import("./clusters/show-status.ts")).statusRoute],
-  [["get /v1/clusters"], async () => (await import("./clusters/list.ts")).listClustersRoute],
+  [[`put ${cluster}`], async () => (await import("./clusters/clusters.ts")).bootstrapRoute],
+  [[`delete ${cluster}`], async () => (await import("./clusters/clusters.ts")).deleteClusterRoute],
+  [[`post ${cluster}/undelete`], async () => (await import("./clusters/clusters.ts")).undeleteClusterRoute],
+  [[`get ${cluster}`], async () => (await import("./clusters/status.ts")).statusRoute],
+  [["get /v1/clusters"], async () => (await import("./clusters/clusters.ts")).listClustersRoute],
   [[`post ${cluster}/leader`], async () => (await import("./clusters/leadership.ts")).transferRoute],
   [
     [`post ${cluster}/members`, `delete ${cluster}/members/{id}`],
@@ -63,18 +62,15 @@ const otherRoutes: readonly (readonly [readonly string[], () => Promise<Add>])[]
   [[`get ${cluster}/backup`], async () => (await import("./clusters/backup.ts")).backupRoute],
   [[`post ${cluster}/restore`], async () => (await import("./clusters/restore.ts")).restoreRoute],
   [["get /"], async () => (await import("./service/root.ts")).rootRoute],
-  [["get /page/{file}"], async () => (await import("./service/page-files.ts")).pageFilesRoute],
-  [["get /healthz", "get /readyz"], async () => (await import("./service/health.ts")).healthRoutes],
+  [["get /page/{file}"], async () => (await import("./service/root.ts")).pageFilesRoute],
+  [["get /healthz", "get /readyz"], async () => (await import("./service/about.ts")).healthRoutes],
   [
     ["get /metrics", `get ${cluster}/metrics`],
     async () => (await import("./service/metrics.ts")).metricsRoutes,
   ],
-  [["post /v1/local/nodes/{id}/abort"], async () => (await import("./clusters/local.ts")).abortRoute],
-  [
-    ["get /problems", "get /problems/{name}"],
-    async () => (await import("./service/problem-docs.ts")).problemRoutes,
-  ],
-  [[], async () => (await import("./logs/session-docs.ts")).describeMessages],
+  [["post /v1/local/nodes/{id}/abort"], async () => (await import("./clusters/leadership.ts")).abortRoute],
+  [["get /problems", "get /problems/{name}"], async () => (await import("./service/about.ts")).problemRoutes],
+  [[], async () => (await import("./logs/open-session.ts")).describeMessages],
 ];
 
 /** The native HTTP API. Other faces add their routes to it. */
@@ -92,7 +88,7 @@ export function createApp(api: Api): LazyApp {
     for (const [served, load] of routesOfLogs)
       app.load([served.replace("/", `${scope.base}/`)], async (routes) => (await load())(routes, api, scope));
   for (const [served, load] of otherRoutes) app.load(served, async (routes) => (await load())(routes, api));
-  app.get("/openapi.json", async (c) => (await import("./service/document.ts")).serveDocument(c, app));
+  app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
   app.onError((error, c) =>
     problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env)),
@@ -103,4 +99,43 @@ export function createApp(api: Api): LazyApp {
 /** The path that decides the route: without the part that leads to this app. */
 function pathBelowMount(request: Request, options?: { readonly env?: object }): string {
   return (options?.env as Env | undefined)?.mount?.path ?? getPath(request);
+}
+
+/** The longest path for which similar ones are looked for, characters. No route has a longer one. */
+const pathLengthMax = 2_000;
+
+/**
+ * The problem for a request without a route: there is no such path, or it does not accept the method. Names similar
+ * paths.
+ */
+function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): Problem {
+  const { path, method } = c.req;
+  const prefix = prefixOf(c.env);
+  const takes = methodsAt(app, path);
+  if (takes.length > 0 && !takes.includes(method)) {
+    const allow = takes.join(", ");
+    return new Problem("method-not-allowed", `${prefix}${path} takes ${allow}.`, {
+      headers: { Allow: allow },
+    });
+  }
+  const nearby = candidates(path).find((other) => other !== path && methodsAt(app, other).length > 0);
+  const hint =
+    nearby === undefined ? `GET ${prefix}/openapi.json lists all routes.` : `Do you mean ${prefix}${nearby}?`;
+  return new Problem("route-not-found", `There is no ${prefix}${path}. ${hint}`);
+}
+
+/** Paths that the client may have meant, the most likely first. */
+function candidates(path: string): readonly string[] {
+  if (path.length > pathLengthMax) return [];
+  const bare = path.replace(/\/{2,}/g, "/").replace(/(.)\/$/, "$1");
+  const versioned = bare.replace(/^(\/v1)?(?=\/)/i, "/v1");
+  return [bare, bare.toLowerCase(), versioned, escaped(bare), escaped(versioned)];
+}
+
+/** A slash in a log's name is written %2F. */
+function escaped(path: string): string {
+  const parts = /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|consumers(?:\/[^/]*)?))?$/.exec(path);
+  if (parts === null) return path;
+  const [, before = "", name = "", after = ""] = parts;
+  return `${before}${name.replaceAll("/", "%2F")}${after}`;
 }

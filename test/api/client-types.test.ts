@@ -1,14 +1,14 @@
 import { expect, expectTypeOf, it } from "vitest";
 import type { z } from "zod";
+import type { listedOutput } from "../../src/api/clusters/clusters.ts";
 import type { configurationOutput } from "../../src/api/clusters/configuration-output.ts";
 import type { leaderOutput } from "../../src/api/clusters/leadership.ts";
 import type { membersOutput } from "../../src/api/clusters/members.ts";
-import type { listedOutput } from "../../src/api/clusters/output.ts";
 import type { recoveryOutput } from "../../src/api/clusters/recovery.ts";
 import type { statusOutput } from "../../src/api/clusters/status.ts";
-import type { consumerOutput } from "../../src/api/consumers/output.ts";
+import type { consumerOutput } from "../../src/api/consumers.ts";
 import type { changedOutput } from "../../src/api/logs/change.ts";
-import type { createdOutput, logOutput } from "../../src/api/logs/output.ts";
+import type { createdOutput, logOutput } from "../../src/api/logs/schemas.ts";
 import type { Appended } from "../../src/client/appending.ts";
 import type { CamelCased } from "../../src/client/camel-case.ts";
 import type { Leadership, MembersChanged, Recovered } from "../../src/client/cluster.ts";

@@ -3,7 +3,7 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { parentPort, workerData } from "node:worker_threads";
 import { framed } from "../../scripts/bench/framed.ts";
-import { RESTORE_BODY_BYTES_MAX } from "../../src/api/clusters/restore-input.ts";
+import { RESTORE_BODY_BYTES_MAX } from "../../src/api/clusters/restore.ts";
 import { createWholeApp } from "../../src/app.ts";
 import type { Env } from "../../src/http/env.ts";
 import { pack } from "../../src/log/packed.ts";

@@ -1,5 +1,5 @@
-import { BackupSource } from "../../src/api/clusters/backup-source.ts";
-import { restoreCommands } from "../../src/api/clusters/restore-input.ts";
+import { BackupSource } from "../../src/api/clusters/backup.ts";
+import { restoreCommands } from "../../src/api/clusters/restore.ts";
 import { allLogs, type Contents, contentsOf, type Selection } from "../../src/backup/contents.ts";
 import { type Moment, theEnd } from "../../src/backup/moment.ts";
 import { partsOf } from "../../src/backup/parts.ts";

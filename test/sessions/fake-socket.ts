@@ -1,4 +1,4 @@
-import type { NodeSocket } from "../../src/api/logs/event-relay.ts";
+import type { NodeSocket } from "../../src/api/logs/follow.ts";
 
 /** The Worker's end of a socket to a node; the test is the node. */
 export class FakeSocket extends EventTarget implements NodeSocket {

@@ -1,14 +1,36 @@
-import { readBody } from "../../http/body.ts";
+import { decodeText, isUtf8, parseJson, readBody } from "../../http/body.ts";
 import type { Routes } from "../../http/lazy-app.ts";
+import { isMediaType } from "../../http/media-type.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, deadlineQuery } from "../../http/parameters.ts";
+import {
+  clusterName,
+  consumerName,
+  deadlineQuery,
+  fencingToken,
+  logName,
+  producerId,
+} from "../../http/parameters.ts";
+import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
+import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
+import {
+  ENTRY_BYTES_MAX,
+  EXPIRES_AT_MAX,
+  LOG_NAME_LENGTH_MAX,
+  RESTORE_STEPS_MAX,
+  RESTORED_SEQ_MAX,
+  TOKEN_LENGTH_MAX,
+  TTL_SECONDS_MAX,
+  WRITER_SEQ_LENGTH_MAX,
+} from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
+import { CodecError, unpack } from "../../log/packed.ts";
+import { BatchReader } from "../../log/records.ts";
+import { type RestoreCommand, toSeq } from "../../log/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { type Api, visit } from "../../routing/visit.ts";
-import { RESTORE_BODY_BYTES_MAX, restoreCommands } from "./restore-input.ts";
 
 /** `POST …/clusters/{cluster}/restore`. */
 export function restoreRoute(routes: Routes, api: Api): void {
@@ -56,4 +78,169 @@ export function restoreRoute(routes: Routes, api: Api): void {
       return c.body(null, 204);
     },
   );
+}
+
+/** Bytes of one request: room for the largest batch. */
+export const RESTORE_BODY_BYTES_MAX = 2 * ENTRY_BYTES_MAX;
+
+const natural = z.int().min(0);
+const seq = natural.max(RESTORED_SEQ_MAX).transform(toSeq);
+const time = natural.max(EXPIRES_AT_MAX);
+const bound = z.int().min(0).nullable();
+const text = z.string().refine((value) => value.isWellFormed(), "must be well-formed Unicode");
+/** A file, a moment, and maybe a log. */
+const origin = text.min(1).max(LOG_NAME_LENGTH_MAX + TOKEN_LENGTH_MAX);
+const producer = z.strictObject({ id: producerId, epoch: natural, seq: natural }).nullable();
+
+const archive = z.strictObject({ afterBytes: bound, afterAgeMs: bound });
+
+const begin = z.strictObject({
+  kind: z.literal("begin"),
+  start: seq,
+  beyond: seq,
+  createdAt: time,
+  contentType: z.string().refine(isMediaType, "must be a media type").nullable(),
+  fork: z.strictObject({ sourceName: logName, anchor: seq, subOffset: natural }).nullable(),
+  archive: archive.optional(),
+});
+
+const batch = z
+  .strictObject({
+    kind: z.literal("batch"),
+    start: seq,
+    // A stream takes more at once than the native API. Each has a byte at least.
+    count: z.int().min(1).max(ENTRY_BYTES_MAX),
+    timestamp: time,
+    records: z.instanceof(Uint8Array),
+    producer,
+  })
+  .refine(
+    ({ records, count, producer: by }) => (records.length === 0 ? by !== null : isBatch(records, count)),
+    "has damaged records",
+  );
+
+const consumer = z.strictObject({
+  kind: z.literal("consumer"),
+  consumer: consumerName,
+  position: seq,
+});
+
+const finish = z.strictObject({
+  kind: z.literal("finish"),
+  tail: seq,
+  state: z.strictObject({
+    earliest: seq,
+    closed: z.boolean(),
+    closedBy: producer,
+    fencingToken: fencingToken.nullable(),
+    writerSeq: text.max(WRITER_SEQ_LENGTH_MAX).nullable(),
+    retention: z.strictObject({ ageMs: bound, bytes: bound, records: bound }),
+    archive,
+    ttlSeconds: z.int().min(0).max(TTL_SECONDS_MAX).nullable(),
+    expiresAt: time.nullable(),
+  }),
+  timestamp: time,
+  producer,
+  deleted: z.boolean(),
+});
+
+const skip = z.strictObject({ kind: z.literal("skip"), to: seq });
+
+const command = z.strictObject({
+  kind: z.literal("restore"),
+  name: logName,
+  from: origin,
+  step: z.discriminatedUnion("kind", [begin, batch, skip, consumer, finish]),
+});
+const commands = z.array(command).max(RESTORE_STEPS_MAX);
+
+/** The steps in a body: MessagePack, as `pack` gives it. Throws the problem `invalid-body`. */
+export function restoreCommands(body: Uint8Array): readonly RestoreCommand[] {
+  const parsed = commands.safeParse(unpacked(body));
+  if (!parsed.success) throw invalidBody(parsed.error.issues);
+  return parsed.data;
+}
+
+/** The most members of all arrays and maps in a body. A step has fewer than 100, and each takes far more memory than its bytes. */
+const membersMax = 100 * RESTORE_STEPS_MAX;
+
+function unpacked(body: Uint8Array): readonly unknown[] {
+  if (membersIn(body) > membersMax) throw new Problem("invalid-body", "The body has too many values.");
+  try {
+    return unpack(body);
+  } catch (cause) {
+    if (!(cause instanceof CodecError)) throw cause;
+    throw new Problem("invalid-body", `The body can't be read: ${cause.message}.`, { cause });
+  }
+}
+
+/** Whether bytes are a stored batch of so many records. */
+function isBatch(records: Uint8Array, count: number): boolean {
+  try {
+    const reader = new BatchReader(records);
+    if (reader.left !== count) return false;
+    while (reader.next()) if (!isSound(reader)) return false;
+    return true;
+  } catch (error) {
+    if (error instanceof CodecError || error instanceof RangeError) return false;
+    throw error;
+  }
+}
+
+/** Readers could not decode a value in another form, and would lose a header whose name is there twice. */
+function isSound(reader: BatchReader): boolean {
+  const headers = reader.headers();
+  if (new Set(headers.map(([name]) => name)).size < headers.length) return false;
+  if (reader.format === "binary") return true;
+  const value = reader.value();
+  return isUtf8(value) && (reader.format === "text" || isJson(value));
+}
+
+function isJson(value: Uint8Array): boolean {
+  try {
+    parseJson(decodeText(value));
+    return true;
+  } catch (error) {
+    if (error instanceof Problem) return false;
+    throw error;
+  }
+}
+
+/** A table by the first byte of a MessagePack value, from the first bytes that have each entry. */
+const byFirstByte = (firsts: Readonly<Record<number, readonly number[]>>): ReadonlyMap<number, number> =>
+  new Map(Object.entries(firsts).flatMap(([entry, all]) => all.map((first) => [first, Number(entry)])));
+
+/** How many bytes hold the length of a value. Short values have their length in their first byte. */
+const lengthBytes = byFirstByte({
+  1: [0xc4, 0xc7, 0xd9],
+  2: [0xc5, 0xc8, 0xda, 0xdc, 0xde],
+  4: [0xc6, 0xc9, 0xdb, 0xdd, 0xdf],
+});
+
+/** How many more bytes a number or an extension has than its length says. */
+const fixedBytes = byFirstByte({
+  1: [0xc7, 0xc8, 0xc9, 0xcc, 0xd0],
+  2: [0xcd, 0xd1, 0xd4],
+  3: [0xd5],
+  4: [0xca, 0xce, 0xd2],
+  5: [0xd6],
+  8: [0xcb, 0xcf, 0xd3],
+  9: [0xd7],
+  17: [0xd8],
+});
+
+/** How many members all arrays and maps in MessagePack claim to have. Nothing is decoded, so this needs no memory. */
+export function membersIn(bytes: Uint8Array): number {
+  let members = 0;
+  for (let at = 0; at < bytes.length; ) {
+    const first = bytes[at++] ?? 0;
+    const isShortContainer = first >= 0x80 && first <= 0x9f;
+    const isShortText = first >= 0xa0 && first <= 0xbf;
+    let length = isShortContainer ? first & 0x0f : isShortText ? first & 0x1f : 0;
+    for (let left = lengthBytes.get(first) ?? 0; left > 0; left -= 1)
+      length = length * 256 + (bytes[at++] ?? 0);
+    if (isShortContainer || (first >= 0xdc && first <= 0xdf)) members += length;
+    else at += length + (fixedBytes.get(first) ?? 0);
+  }
+  return members;
 }

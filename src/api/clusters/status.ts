@@ -1,16 +1,42 @@
+import type { Routes } from "../../http/lazy-app.ts";
+import { errorResponses } from "../../http/openapi.ts";
+import { clusterName, deadlineQuery } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
+import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { partOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
-import type { Api } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
 import type { HandOver, LoadStatus, Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+
+/** `GET /v1/clusters/{cluster}`. */
+export function statusRoute(routes: Routes, api: Api): void {
+  const operation = {
+    method: "get" as const,
+    path: "/v1/clusters/{cluster}",
+    operationId: "clusterStatus",
+    summary: "The status of a cluster",
+    tags: ["clusters"],
+    allows: "read" as const,
+    params: z.object({ cluster: clusterName }),
+    query: z.strictObject(deadlineQuery),
+    responses: {
+      200: { description: "Its status.", content: { "application/json": { schema: statusOutput } } },
+      ...errorResponses,
+    },
+  };
+  serve(routes, operation, async (c, { query }) => {
+    const { call, cluster } = await visit(c, api, query.timeout_ms);
+    return c.json(await clusterStatus(api, call, cluster));
+  });
+}
 
 /** How long the answer about subscriptions may take, ms. */
 const subscriptionsMsMax = 2_000;
@@ -207,11 +233,7 @@ export const statusOutput = z
 export type Member = z.infer<typeof memberOutput>;
 
 /** Asks all members. Throws the problem `cluster-not-found` if all answer that they belong to none. */
-export async function clusterStatus(
-  api: Api,
-  call: Call,
-  cluster: Cluster,
-): Promise<z.infer<typeof statusOutput>> {
+async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.infer<typeof statusOutput>> {
   const subscriptionsMs = Math.min(subscriptionsMsMax, call.deadline - api.world.now());
   const [seen, delays] = await Promise.all([
     surveyCluster(api, call, cluster),

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
 import { mediaTypes } from "../../http/media-type.ts";
-import { payers } from "../../http/payer.ts";
+import { type Payer, payers, readTooLate, UnreadBytes } from "../../http/payer.ts";
 import { Problem } from "../../http/problem.ts";
 import { pageHeaders } from "../../http/records-out/page-response.ts";
 import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
@@ -11,10 +11,9 @@ import type { FoundPage, PageReader } from "../../routing/page-reader.ts";
 import { lastsWithin, renew, type Visit, visit, waitWithin } from "../../routing/visit.ts";
 import { positionAt } from "../../sessions/ask.ts";
 import { openSocket, protocolOf } from "../../sessions/open-socket.ts";
-import { type Face, TAIL_CREDIT } from "../../sessions/protocol.ts";
+import { type Face, ONLY_TAIL, TAIL_CREDIT } from "../../sessions/protocol.ts";
 import { isEmpty, isEnd } from "../../transport/answers.ts";
 import type { PageStart } from "../../transport/protocol.ts";
-import { type Beat, eventStream, SILENCE_MS } from "./event-relay.ts";
 
 /** The longest delay of a timer, ms: 2^31 - 1. */
 const longestBeatMs = 86_400_000;
@@ -116,3 +115,126 @@ function lastEventId({ c, query }: Followed): PageStart | null {
     header === "" ? (["query", "lastEventId"] as const) : (["header", "Last-Event-ID"] as const);
   throw invalidRequest(part, [{ path: [name], message: "must be the id of an event" }]);
 }
+
+/** How long a stream is silent before it sends a sign of life, ms; at most twice as long. */
+const SILENCE_MS = 15_000;
+
+const reconnectAfterMs = 500;
+const utf8 = new TextEncoder();
+
+/** The socket of a node, as its client uses it. */
+export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
+
+/** Repeated work while a stream lasts. */
+interface Beat {
+  readonly everyMs: number;
+  readonly run: () => void;
+}
+
+/**
+ * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them.
+ * The credit of the node's tail and one more batch bound what waits here. The stream ends with the tail, after `lastsMs` (null:
+ * never), and if `payer` has no room for more. A new request then learns the reason, or continues at another node.
+ */
+export function eventStream(
+  socket: NodeSocket,
+  silenceMs: number,
+  beats: readonly Beat[] = [],
+  lastsMs: number | null = null,
+  payer?: Payer,
+): ReadableStream<Uint8Array> {
+  const relay = new EventRelay(socket, silenceMs, beats, payer);
+  if (lastsMs !== null) relay.endAfter(lastsMs);
+  return new ReadableStream<Uint8Array>(relay, { highWaterMark: 0 });
+}
+
+class EventRelay implements UnderlyingSource<Uint8Array> {
+  readonly #socket: NodeSocket;
+  readonly #timers: ReturnType<typeof setInterval>[];
+  readonly #waiting: UnreadBytes;
+  #isSilent = false;
+  #isOver = false;
+  #wake: () => void = () => {};
+  /** Credit of the tail that was used and not given back yet, bytes. */
+  #taken = 0;
+
+  constructor(socket: NodeSocket, silenceMs: number, beats: readonly Beat[], payer: Payer | undefined) {
+    this.#socket = socket;
+    this.#waiting = new UnreadBytes(payer);
+    this.#waiting.add(utf8.encode(`retry: ${reconnectAfterMs}\n\n`));
+    const all = [...beats, { everyMs: silenceMs, run: () => this.#breakSilence() }];
+    this.#timers = all.map(({ everyMs, run }) => setInterval(run, everyMs));
+    socket.binaryType = "arraybuffer";
+    socket.addEventListener("message", ({ data }) => this.#take(new Uint8Array(data as ArrayBuffer)));
+    socket.addEventListener("close", () => this.#end());
+    socket.addEventListener("error", () => this.#end());
+    socket.accept();
+  }
+
+  async pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    while (this.#waiting.isRead && !this.#isOver) await this.#news();
+    if (this.#waiting.isDropped) {
+      this.#hangUp();
+      throw readTooLate();
+    }
+    this.#waiting.giveTo(controller);
+    if (!this.#waiting.isRead) return;
+    if (this.#isOver) controller.close();
+    else this.#giveBack();
+  }
+
+  endAfter(ms: number): void {
+    this.#timers.push(setTimeout(() => this.#hangUp(), ms));
+  }
+
+  /** The reader is gone. */
+  cancel(): void {
+    this.#waiting.close();
+    this.#hangUp();
+  }
+
+  #hangUp(): void {
+    this.#end();
+    this.#socket.close(1000);
+  }
+
+  #news(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  #take(chunk: Uint8Array): void {
+    if (this.#isOver) return;
+    if (!this.#waiting.add(chunk)) {
+      this.#hangUp();
+      return;
+    }
+    this.#taken += chunk.length;
+    this.#isSilent = false;
+    this.#wake();
+  }
+
+  #giveBack(): void {
+    if (this.#taken < TAIL_CREDIT / 2) return;
+    this.#socket.send(JSON.stringify({ kind: "credit", tail: ONLY_TAIL, bytes: this.#taken }));
+    this.#taken = 0;
+  }
+
+  /** A reader that does not read needs no sign of life. */
+  #breakSilence(): void {
+    if (this.#isSilent && this.#waiting.isRead) this.#waiting.add(utf8.encode(": nothing yet\n\n"));
+    this.#isSilent = true;
+    this.#wake();
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    for (const timer of this.#timers) clearInterval(timer);
+    this.#wake();
+  }
+}
+
+/** The messages of a WebSocket, described in the operations that open one: OpenAPI has no place for them. */
+export const messageDocs =
+  "Each message is a JSON text: a `#/components/schemas/SessionClientMessage` from the client, a `#/components/schemas/SessionServerMessage` from the node.";

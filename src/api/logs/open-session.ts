@@ -11,8 +11,10 @@ import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { type Api, ask, visit } from "../../routing/visit.ts";
+import { clientMessage } from "../../sessions/input.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../sessions/open-socket.ts";
-import { messageDocs } from "./message-docs.ts";
+import { serverMessage } from "../../sessions/output.ts";
+import { messageDocs } from "./follow.ts";
 
 /** How long to look for a node for the session, ms. */
 const openTimeoutMs = 10_000;
@@ -58,4 +60,12 @@ async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   assertAllowed(grant, action, clusterNameIn(c), grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
   throw new Problem("forbidden", "No log's name begins with the token's prefix.");
+}
+
+/** Adds the messages of a session to the document's schemas, because no operation has them. */
+export function describeMessages(routes: Routes): void {
+  routes.descriptions.push((document) => {
+    document.register("SessionClientMessage", clientMessage);
+    document.register("SessionServerMessage", serverMessage);
+  });
 }

@@ -1,14 +1,28 @@
 import type { Context } from "hono";
 import { authorize, type Grant } from "../../http/auth/auth.ts";
-import { credentialOfFollower } from "../../http/auth/credential.ts";
+import { credentialOfFollower, isUpgrade } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
-import { mediaTypes, negotiate, prefersEvents } from "../../http/media-type.ts";
+import {
+  mediaTypes,
+  negotiate,
+  type PageFormat,
+  prefersEvents,
+  type ReadFormat,
+} from "../../http/media-type.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { logParams } from "../../http/parameters.ts";
 import type { Problem } from "../../http/problem.ts";
 import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../http/records-out/page-header-docs.ts";
-import { longResponse, pageResponse, wholePage } from "../../http/records-out/page-response.ts";
+import {
+  type AskedPage,
+  isOf,
+  keptHeaders,
+  keptTag,
+  longResponse,
+  pageResponse,
+  wholePage,
+} from "../../http/records-out/page-response.ts";
 import {
   PAGE_BYTES_DEFAULT,
   PAGE_RECORDS_MAX,
@@ -22,12 +36,9 @@ import type { Scope } from "../../http/scope.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { PageReader } from "../../routing/page-reader.ts";
-import { type Api, visit } from "../../routing/visit.ts";
+import { type Api, type Consistency, describeLog, type Visit, visit } from "../../routing/visit.ts";
 import { openBell } from "../../sessions/open-socket.ts";
-import { followByEvents, followBySocket } from "./follow.ts";
-import { messageDocs } from "./message-docs.ts";
-import { readingForm } from "./reading-form.ts";
-import { revalidated } from "./revalidate.ts";
+import { followByEvents, followBySocket, messageDocs } from "./follow.ts";
 
 /** Records of a page, by default. */
 const limitDefault = 1_000;
@@ -153,4 +164,62 @@ async function read(
 function limitOfRaw(): Problem {
   const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
   return invalidRequest("query", [{ path: ["limit"], message }]);
+}
+
+/** How records are read: as a page, or by following the log. */
+export type ReadingForm =
+  | { readonly form: "page"; readonly format: PageFormat }
+  | { readonly form: "events" | "socket"; readonly format: null };
+
+/** The parameters that each form refuses. `If-None-Match` is not among them, because caches add it by themselves. */
+const foreign: Readonly<
+  Record<
+    ReadingForm["form"],
+    { readonly called: string; readonly query: readonly string[]; readonly header: readonly string[] }
+  >
+> = {
+  page: { called: "a page", query: ["lastEventId"], header: ["Last-Event-ID"] },
+  events: { called: "an event stream", query: ["until", "limit", "max_bytes"], header: [] },
+  socket: {
+    called: "a WebSocket",
+    query: ["until", "limit", "max_bytes", "wait", "lastEventId"],
+    header: ["Last-Event-ID"],
+  },
+};
+
+/** The form that a request asks for. Throws the problem `invalid-request` for parameters that have no meaning there. */
+function readingForm(c: Context<AppEnv>, format: ReadFormat): ReadingForm {
+  const asked = formOf(c, format);
+  const { called, query, header } = foreign[asked.form];
+  const issueOf = (name: string) => ({ path: [name], message: `is not for ${called}` });
+  const parameters = query.filter((name) => c.req.query(name) !== undefined);
+  if (parameters.length > 0) throw invalidRequest("query", parameters.map(issueOf));
+  // An empty one counts as absent.
+  const headers = header.filter((name) => (c.req.header(name) ?? "") !== "");
+  if (headers.length > 0) throw invalidRequest("header", headers.map(issueOf));
+  return asked;
+}
+
+function formOf(c: Context<AppEnv>, format: ReadFormat): ReadingForm {
+  if (isUpgrade(c)) return { form: "socket", format: null };
+  return format === "events" ? { form: "events", format: null } : { form: "page", format };
+}
+
+/**
+ * Checks that the page in `If-None-Match` is still valid (304, RFC 9110 §15.4.5), without reading it: it belongs to the
+ * log's present life, and its records are not trimmed. Null if the page must be read. Throws as a read does.
+ */
+async function revalidated(
+  visit: Visit,
+  name: string,
+  asked: AskedPage,
+  options: Consistency,
+  ifNoneMatch: string,
+): Promise<Response | null> {
+  const tag = keptTag(asked, ifNoneMatch);
+  if (tag === null || asked.from.at !== "seq") return null;
+  const { log, index } = await describeLog(visit, name, options, true);
+  if (!isOf(tag, asked, log.log) || asked.from.seq < log.state.earliest) return null;
+  const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
+  return new Response(null, { status: 304, headers: { ...keptHeaders(asked, log.log), ...headers } });
 }

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { eventStream } from "../../../src/api/logs/event-relay.ts";
+import { eventStream } from "../../../src/api/logs/follow.ts";
 import { TAIL_CREDIT } from "../../../src/sessions/protocol.ts";
 import { FakeSocket } from "../../sessions/fake-socket.ts";
 

@@ -1,0 +1,253 @@
+import type { Context } from "hono";
+import { assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts";
+import { credentialInHeader } from "../../http/auth/credential.ts";
+import type { AppEnv } from "../../http/env.ts";
+import type { Routes } from "../../http/lazy-app.ts";
+import { errorResponses } from "../../http/openapi.ts";
+import {
+  consistencyQuery,
+  cursorOf,
+  deadlineQuery,
+  logName,
+  logParams,
+  logPrefix,
+  nameIn,
+  naturalParameter,
+  scopeParams,
+} from "../../http/parameters.ts";
+import { describe, type Operation, serve } from "../../http/route.ts";
+import { clusterNameIn, type Scope } from "../../http/scope.ts";
+import { invalidBody } from "../../http/validation.ts";
+import * as z from "../../http/zod.ts";
+import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";
+import { createCommand } from "../../log/state.ts";
+import {
+  type Api,
+  ask,
+  type Consistency,
+  carryOut,
+  describeLog,
+  type Visit,
+  visit,
+} from "../../routing/visit.ts";
+import type { Description, Logs, LogsQuery } from "../../transport/protocol.ts";
+import { createdOutput, logExample, logInput, logOf, logOutput, settingsOf, stateOf } from "./schemas.ts";
+
+const json = { content: { "application/json": { schema: createdOutput } } };
+
+/** `PUT …/logs/{log}`. */
+export function createRoute(routes: Routes, api: Api, scope: Scope): void {
+  serve(
+    routes,
+    {
+      method: "put",
+      path: `${scope.base}/logs/{log}`,
+      operationId: `createLog${scope.suffix}`,
+      summary: "Create a log, or set its retention or archive rule",
+      description:
+        "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice.",
+      tags: ["logs"],
+      allows: "admin",
+      problems: ["log-gone", "log-incomplete", "storage-full", "quota-exceeded"],
+      params: logParams(scope),
+      query: z.strictObject(deadlineQuery),
+      body: logInput.optional(),
+      responses: {
+        200: { description: "It existed already.", ...json },
+        201: { description: "It was created.", ...json },
+        ...errorResponses,
+      },
+    },
+    (c, { params, query, body }) => create(c, api, params.log, query.timeout_ms, body ?? {}),
+  );
+}
+
+async function create(
+  c: Context<AppEnv>,
+  api: Api,
+  name: string,
+  timeoutMs: number,
+  input: z.infer<typeof logInput>,
+): Promise<Response> {
+  if (input.expires_at !== undefined && input.expires_at <= api.world.now())
+    throw invalidBody([
+      { path: ["expires_at"], message: "is over: it is ms since the epoch, in the future" },
+    ]);
+  const sets = (["retention", "archive"] as const).filter((setting) => input[setting] !== undefined);
+  const existing = sets.length === 0 ? "keep" : "set";
+  const command = createCommand(name, { settings: settingsOf(input), existing, sets });
+  const { tail, fresh, state } = await carryOut(await visit(c, api, timeoutMs), command);
+  return c.json({ name, tail, created: fresh, ...stateOf(state) }, fresh ? 201 : 200);
+}
+
+const headers = {
+  ETag: {
+    description: "The tail token, for `If-Match` of an append.",
+    schema: { type: "string" as const },
+  },
+  "Timberline-Tail": { description: "The next sequence number.", schema: { type: "integer" as const } },
+  "Timberline-Index": {
+    description: "The committed index as of which this is true.",
+    schema: { type: "integer" as const },
+  },
+};
+
+/** `GET` and `HEAD` of `…/logs/{log}`. */
+export function describeRoute(routes: Routes, api: Api, scope: Scope): void {
+  const shared = {
+    path: `${scope.base}/logs/{log}`,
+    tags: ["logs"],
+    allows: "read",
+    problems: ["log-not-found", "log-gone"],
+    params: logParams(scope),
+    query: z.strictObject(consistencyQuery),
+  } as const satisfies Partial<Operation>;
+  const get = {
+    ...shared,
+    method: "get",
+    operationId: `describeLog${scope.suffix}`,
+    summary: "Describe a log",
+    responses: {
+      200: { description: "The log.", headers, content: { "application/json": { schema: logOutput } } },
+      ...errorResponses,
+    },
+  } as const;
+  describe(routes, {
+    ...shared,
+    method: "head",
+    operationId: `headLog${scope.suffix}`,
+    summary: "A log's tail, in headers",
+    responses: { 200: { description: "The log.", headers }, ...errorResponses },
+  });
+  serve(routes, get, async (c, { params, query }) => {
+    const at = await visit(c, api, query.timeout_ms);
+    const { log, index } = await describeLog(at, params.log, query, false);
+    return c.json(logOf(log), 200, {
+      "Cache-Control": "no-store",
+      ETag: `"${log.tail}"`,
+      "Timberline-Tail": String(log.tail),
+      "Timberline-Index": String(index),
+    });
+  });
+}
+
+/** What a cursor names. A search may pause at a log of the system. */
+const lastName = z.union([logName, z.enum(systemLogs)]);
+
+/** How often a node is asked for one page. */
+const stepsMax = 10;
+
+const listQuery = z.strictObject({
+  ...consistencyQuery,
+  prefix: logPrefix.default("").openapi({
+    description: "Only logs whose name begins with this. Without it, all that the token allows.",
+  }),
+  contains: z.string().max(LOG_NAME_LENGTH_MAX).default("").openapi({
+    description: "Only logs whose name contains this, in upper or lower case.",
+  }),
+  forks_of: logName.optional().openapi({
+    description: "Only the forks of this log: of more than 1,000 the newest.",
+  }),
+  limit: naturalParameter(1, 1_000).default(100).openapi({ description: "Logs, at most.", default: 100 }),
+  cursor: z.string().optional().openapi({ description: "The `cursor` of the page before." }),
+});
+
+const logsOutput = z
+  .object({
+    logs: z.array(logOutput),
+    prefix: z.string().openapi({ description: "The names of all logs that were asked for begin with this." }),
+    cursor: z.string().nullable().openapi({
+      description:
+        "Asks for the next page; null on the last one. An earlier page may have few logs, or none.",
+    }),
+  })
+  .openapi("Logs", { example: { logs: [logExample], prefix: "", cursor: null } });
+
+/** `GET …/logs`. */
+export function listRoute(routes: Routes, api: Api, scope: Scope): void {
+  serve(
+    routes,
+    {
+      method: "get",
+      path: `${scope.base}/logs`,
+      operationId: `listLogs${scope.suffix}`,
+      summary: "List logs by name",
+      tags: ["logs"],
+      allows: authorizeList,
+      security: [{ bearer: ["read"] }],
+      params: scopeParams(scope),
+      query: listQuery,
+      responses: {
+        200: {
+          description: "Logs, in the order of their names.",
+          content: { "application/json": { schema: logsOutput } },
+        },
+        ...errorResponses,
+      },
+    },
+    async (c, { query: { contains, forks_of, limit, cursor, ...options }, grant }) => {
+      const prefix = options.prefix || grant.prefix;
+      const after = cursor === undefined ? null : nameIn(cursor, lastName);
+      const query = { kind: "logs", prefix, contains, forksOf: forks_of ?? null, after } as const;
+      const found = await listed(await visit(c, api, options.timeout_ms), query, limit, options);
+      const logs = found.logs.slice(0, limit).map(logOf);
+      const last = found.logs.length > limit ? logs.at(-1)?.name : found.next;
+      return c.json({ logs, prefix, cursor: last ? cursorOf(last) : null });
+    },
+  );
+}
+
+/**
+ * One log more than `limit`, if there are as many, so that it is known whether there are more. A node looks at a few at a time, and
+ * serves others in between.
+ */
+async function listed(
+  at: Visit,
+  query: Omit<LogsQuery, "limit">,
+  limit: number,
+  options: Omit<Consistency, "timeout_ms">,
+): Promise<Pick<Logs, "logs" | "next">> {
+  const logs: Description[] = [];
+  let next = query.after;
+  let freshness = options;
+  for (let step = 0; step < stepsMax && logs.length <= limit; step += 1) {
+    const few = { ...query, after: next, limit: limit + 1 - logs.length };
+    const { result, index } = await ask(at, few, freshness);
+    logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
+    next = result.next;
+    if (next === null) break;
+    // Later steps see at least as much, and need not ask the leader again.
+    freshness = { consistency: "local", min_index: index };
+  }
+  return { logs, next };
+}
+
+/** Without a prefix, the list has the logs that the token is for. */
+async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
+  const grant = await authenticate(c, credentialInHeader(c));
+  assertAllowed(grant, "read", clusterNameIn(c), c.req.query("prefix") || grant.prefix);
+  return grant;
+}
+
+/** `DELETE …/logs/{log}`. */
+export function deleteRoute(routes: Routes, api: Api, scope: Scope): void {
+  serve(
+    routes,
+    {
+      method: "delete",
+      path: `${scope.base}/logs/{log}`,
+      operationId: `deleteLog${scope.suffix}`,
+      summary: "Delete a log and its records",
+      tags: ["logs"],
+      allows: "admin",
+      problems: ["log-not-found", "log-gone"],
+      params: logParams(scope),
+      query: z.strictObject(deadlineQuery),
+      responses: { 204: { description: "It is deleted." }, ...errorResponses },
+    },
+    async (c, { params, query }) => {
+      await carryOut(await visit(c, api, query.timeout_ms), { kind: "delete", name: params.log });
+      return c.body(null, 204);
+    },
+  );
+}
