@@ -11,15 +11,10 @@ import type { Refusal } from "../log/outcome.ts";
 import { appendCommand } from "../log/state.ts";
 import type { AppendCommand, Batch, ProducerTuple } from "../log/types.ts";
 import { type Api, carryOut } from "../routing/visit.ts";
-import { contentTypeOf } from "./content-type.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
-import { messageDocs } from "./message-docs.ts";
-import { readMessages, toBatch, toRecords } from "./messages.ts";
-import { streamName, streamParams } from "./path.ts";
-import { writeRefusal } from "./refusal.ts";
-import { visitStreams } from "./request.ts";
-import type { Route } from "./route.ts";
+import { contentTypeOf, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
+import { type Route, streamName, streamParams, visitStreams, writeRefusal } from "./request.ts";
 
 const appendHeaders = z.object({
   "stream-seq": z

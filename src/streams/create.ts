@@ -2,21 +2,103 @@ import type { Context } from "hono";
 import { authorize } from "../http/auth/auth.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
 import { errorResponses, problemContent } from "../http/openapi.ts";
-import { validatedHeaders } from "../http/validation.ts";
+import { naturalParameter } from "../http/parameters.ts";
+import { Problem } from "../http/problem.ts";
+import { bytesRecord } from "../http/records-in/record-input.ts";
+import { recordsOf } from "../http/records-out/page-body.ts";
+import { invalidRequest, validatedHeaders } from "../http/validation.ts";
+import * as z from "../http/zod.ts";
+import { JSON_TYPE } from "../log/decide-append.ts";
+import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../log/limits.ts";
+import type { LogRecord } from "../log/records.ts";
 import { createCommand, plainSettings } from "../log/state.ts";
-import { type Api, carryOut, type Visit } from "../routing/visit.ts";
-import { contentTypeOf, DEFAULT_TYPE } from "./content-type.ts";
-import { createHeaders, expiryOf, type ForkWish, forkWishOf } from "./create-headers.ts";
-import { explainExisting } from "./differences.ts";
-import { type Beginning, forked } from "./fork.ts";
+import type { CreateCommand, ForkRequest, LogState } from "../log/types.ts";
+import { type Api, ask, carryOut, newest, type Visit } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
-import { endHeaders } from "./headers.ts";
-import { messageDocs } from "./message-docs.ts";
-import { readMessages, toBatch, toRecords } from "./messages.ts";
-import { sourceName, streamName, streamParams } from "./path.ts";
-import { creationRefusal } from "./refusal.ts";
-import { visitStreams } from "./request.ts";
-import type { Route } from "./route.ts";
+import { closingHeader, endHeaders, parseOffset } from "./headers.ts";
+import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
+import {
+  creationRefusal,
+  linearizable,
+  type Route,
+  sourceName,
+  streamName,
+  streamParams,
+  visitStreams,
+} from "./request.ts";
+
+const offset = z.string().transform((token, context) => {
+  const place = parseOffset(token);
+  if (place !== null) return place;
+  context.addIssue({ code: "custom", message: "must be an offset of this server" });
+  return z.NEVER;
+});
+
+/** The headers of `PUT` with the stream's settings (§5.1). */
+export const createHeaders = z.object({
+  "stream-ttl": naturalParameter(0, TTL_SECONDS_MAX)
+    .optional()
+    .openapi({ description: "It expires when it was not used for this long, s." }),
+  "stream-expires-at": z.iso
+    .datetime({ offset: true, message: "must be an RFC 3339 timestamp" })
+    .transform((text) => Math.min(Math.max(0, Date.parse(text)), EXPIRES_AT_MAX))
+    .optional()
+    .openapi({ description: "It expires then. Not together with `Stream-TTL`." }),
+  "stream-closed": closingHeader,
+  "stream-forked-from": z.string().optional().openapi({
+    description: "Makes it a fork of this stream of the cluster, given by its path on this server.",
+  }),
+  "stream-fork-offset": offset
+    .optional()
+    .openapi({ description: "Where in its source the fork begins; by default at the source's end." }),
+  "stream-fork-sub-offset": naturalParameter()
+    .optional()
+    .openapi({ description: "This many messages, or bytes, after `Stream-Fork-Offset`." }),
+});
+
+type CreateHeaders = z.infer<typeof createHeaders>;
+
+/** When a stream expires: after some idle seconds, or at a time in ms since the epoch. */
+export interface Expiry {
+  readonly ttlSeconds: number | null;
+  readonly expiresAt: number | null;
+}
+
+/** Throws the problem `invalid-request` if both are given. */
+export function expiryOf(headers: CreateHeaders): Expiry {
+  const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
+  if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
+  throw invalidRequest("header", [{ path: ["stream-ttl"], message: "excludes Stream-Expires-At: give one" }]);
+}
+
+/** The source of a fork. Without an anchor, the fork has all of it. */
+interface ForkWish {
+  readonly sourceName: string;
+  readonly anchor: number | null;
+  /** Messages, or bytes, after the anchor … */
+  readonly subOffset: number;
+  /** … and bytes, if the anchor lies within a record. */
+  readonly byte: number;
+}
+
+/** Null if no fork is asked for. `nameOf` reads a source's path. Throws the problem `invalid-request`. */
+export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkWish | null {
+  const {
+    "stream-forked-from": from,
+    "stream-fork-offset": anchor,
+    "stream-fork-sub-offset": subOffset,
+  } = headers;
+  if (from !== undefined)
+    return {
+      sourceName: nameOf(from),
+      anchor: anchor?.seq ?? null,
+      subOffset: subOffset ?? 0,
+      byte: anchor?.byte ?? 0,
+    };
+  if (anchor === undefined && subOffset === undefined) return null;
+  const path = anchor === undefined ? "stream-fork-sub-offset" : "stream-fork-offset";
+  throw invalidRequest("header", [{ path: [path], message: "needs Stream-Forked-From" }]);
+}
 
 const end = ["Stream-Next-Offset", "Stream-Closed"] as const;
 
@@ -85,4 +167,106 @@ async function beginning(
   if (wish !== null) return forked(visit, contentType, wish, body);
   const type = contentType ?? DEFAULT_TYPE;
   return { contentType: type, records: toRecords(body, type), fork: null };
+}
+
+/** The beginning of a new stream. */
+interface Beginning {
+  /** Null: the source's type. */
+  readonly contentType: string | null;
+  readonly records: readonly LogRecord[];
+  readonly fork: ForkRequest | null;
+}
+
+/** An anchor beyond every source, which the leader refuses. It decides on all commands in one order. */
+const nowhere = Number.MAX_SAFE_INTEGER;
+
+/**
+ * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the
+ * source's records up to there. For bytes, it is within a record, and the part before it becomes the fork's own first
+ * record.
+ */
+async function forked(
+  visit: Visit,
+  given: string | null,
+  wish: ForkWish,
+  body: Uint8Array,
+): Promise<Beginning> {
+  const contentType = given ?? (await typeOf(visit, wish.sourceName));
+  const records = toRecords(body, contentType);
+  const { sourceName, anchor, byte } = wish;
+  // JSON has no offsets within a record, because its sub-offset counts messages.
+  const isNowhere = byte > 0 && contentType === JSON_TYPE;
+  const subOffset = wish.subOffset + byte;
+  const cut = isNowhere ? cutNowhere : await cutOf(visit, contentType, { sourceName, anchor, subOffset });
+  const { at, first } = cut;
+  const fork = { sourceName, anchor, subOffset, at };
+  return { contentType, records: first === null ? records : [first, ...records], fork };
+}
+
+/** Where a fork's own records begin, and the part of the source's record that it begins with. */
+interface Cut {
+  readonly at: number | null;
+  readonly first: LogRecord | null;
+}
+
+const cutNowhere: Cut = { at: nowhere, first: null };
+
+async function cutOf(
+  visit: Visit,
+  contentType: string | null,
+  { sourceName, anchor, subOffset }: Omit<ForkRequest, "at">,
+): Promise<Cut> {
+  if (subOffset === 0) return { at: null, first: null };
+  if (anchor === null) return cutNowhere;
+  if (contentType === JSON_TYPE) return { at: Math.min(nowhere, anchor + subOffset), first: null };
+  const record = await recordAt(visit, sourceName, anchor);
+  if (record === null || record.length < subOffset) return cutNowhere;
+  return { at: anchor, first: bytesRecord(record.subarray(0, subOffset)) };
+}
+
+/** The source's media type; null if there is no source, which the leader then reports. */
+async function typeOf(visit: Visit, name: string): Promise<string | null> {
+  const { result } = await ask(visit, { kind: "describe", name }, linearizable);
+  return result.kind === "description" ? result.state.contentType : null;
+}
+
+/** The bytes of a record of the source; null if it has no record there. */
+async function recordAt(visit: Visit, name: string, seq: number): Promise<Uint8Array | null> {
+  const limits = { until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 };
+  const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
+  const { result } = await ask(visit, query, linearizable);
+  if (result.kind !== "page" || result.from !== seq) return null;
+  const [placed] = recordsOf(result);
+  return placed?.record.value ?? null;
+}
+
+/** Throws why a stream was not created. If one of other settings exists, the problem says which ones differ. */
+async function explainExisting(visit: Visit, command: CreateCommand, error: unknown): Promise<never> {
+  if (!(error instanceof Problem) || error.kind !== "log-exists") throw error;
+  // Without an answer, or if its name is only held by its forks, the problem stays as it is.
+  const found = await ask(visit, { kind: "describe", name: command.name }, newest).catch(() => null);
+  if (found === null || !("state" in found.result)) throw error;
+  const differing = differences(command, found.result.state);
+  const detail = `The stream ${command.name} exists with other settings: ${differing.join("; ")}.`;
+  throw new Problem(error.kind, detail, error.options);
+}
+
+function differences({ settings, closed, fork }: CreateCommand, state: LogState): readonly string[] {
+  const compared = [
+    ["its type", state.contentType, settings.contentType],
+    ["Stream-TTL", state.ttlSeconds, settings.ttlSeconds],
+    ["Stream-Expires-At", timeOf(state.expiresAt), timeOf(settings.expiresAt)],
+    ["Stream-Closed", state.closed, closed],
+    ["Stream-Forked-From", state.fork?.sourceName ?? null, fork?.sourceName ?? null],
+  ] as const;
+  // What a fork does not ask for, it has from its source.
+  const differing = compared.filter(([, has, asked]) => has !== asked && (fork === null || asked !== null));
+  if (differing.length === 0) return ["it begins at another place of its source"];
+  return differing.map(
+    ([what, has, asked]) => `${what} is ${has ?? "not set"}, and ${asked ?? "none"} was asked for`,
+  );
+}
+
+function timeOf(at: number | null): string | null {
+  return at === null ? null : new Date(at).toISOString();
 }

@@ -10,10 +10,12 @@ import {
   valueAt,
   valueEnd,
 } from "../http/json-scanner.ts";
-import { parseMediaType } from "../http/media-type.ts";
+import { isMediaType, parseMediaType } from "../http/media-type.ts";
 import { Problem } from "../http/problem.ts";
 import { JSON_BODY_BYTES_MAX } from "../http/records-in/append-body.ts";
 import { bytesRecord, JSON_DEPTH_MAX, jsonRecord, sourceAt } from "../http/records-in/record-input.ts";
+import { invalidRequest } from "../http/validation.ts";
+import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../log/limits.ts";
 import { encodeRecords, type LogRecord } from "../log/records.ts";
@@ -72,3 +74,48 @@ export function toBatch(records: readonly LogRecord[]): Batch | null {
   const detail = `The messages have ${bytes} bytes; the limit is ${BATCH_BYTES_MAX}.`;
   throw new Problem("batch-too-large", detail, { members: { bytes, bytes_max: BATCH_BYTES_MAX } });
 }
+
+export const DEFAULT_TYPE = "application/octet-stream";
+
+/** How a stream's records are joined and shown (§5.8, §9). */
+export type ContentKind = "json" | "text" | "binary";
+
+/** The kind of a stream of this type; null: its records have no common type. */
+export function kindOf(contentType: string | null): ContentKind {
+  if (contentType === JSON_TYPE) return "json";
+  return contentType?.startsWith("text/") ? "text" : "binary";
+}
+
+/**
+ * The media type in a request, without parameters, in lower case; null if there is none. Throws the problem
+ * `invalid-request`.
+ */
+export function contentTypeOf(headers: Headers): string | null {
+  const header = headers.get("Content-Type");
+  if (header === null) return null;
+  const { essence } = parseMediaType(header);
+  if (isMediaType(essence)) return essence;
+  throw invalidRequest("header", [{ path: ["Content-Type"], message: "must be a media type" }]);
+}
+
+/** Messages in the bodies of requests and answers (§9). */
+export const messageDocs = {
+  given: {
+    "application/json": {
+      schema: z.unknown().openapi({ description: "One message, or an array of them.", example: [{ id: 1 }] }),
+    },
+    "*/*": { schema: { type: "string" as const, format: "binary", description: "Any other type: bytes." } },
+  },
+  taken: {
+    "application/json": {
+      schema: z.array(z.unknown()).openapi({ description: "The messages.", example: [{ id: 1 }] }),
+    },
+    "*/*": {
+      schema: {
+        type: "string" as const,
+        format: "binary",
+        description: "The bytes of a stream of any other type.",
+      },
+    },
+  },
+};

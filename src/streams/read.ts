@@ -8,21 +8,16 @@ import { paidBody } from "../http/payer.ts";
 import { readHeaders } from "../http/records-out/read-parameters.ts";
 import { invalidRequest, queryOf, validated } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
-import type { Api } from "../routing/visit.ts";
+import type { LogState } from "../log/types.ts";
+import { type Api, describeLog } from "../routing/visit.ts";
 import type { Page } from "../transport/protocol.ts";
-import { kindOf } from "./content-type.ts";
-import { CURSOR_MAX } from "./cursor.ts";
-import { head } from "./head.ts";
 import { headersTold } from "./header-docs.ts";
-import { type Live, longPoll, serverSentEvents } from "./live.ts";
-import { messageDocs } from "./message-docs.ts";
-import { parseOffset } from "./offset.ts";
+import { endHeaders, parseOffset } from "./headers.ts";
+import { CURSOR_MAX, type Live, longPoll, serverSentEvents } from "./live.ts";
+import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-body.ts";
-import { cacheHeaders, pageHeaders } from "./page-headers.ts";
-import { streamName, streamParams } from "./path.ts";
-import { firstPage, type Start, streamReader } from "./reader.ts";
-import type { Route } from "./route.ts";
-import { isNamed } from "./validators.ts";
+import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start, streamReader } from "./reader.ts";
+import { linearizable, type Route, streamName, streamParams, visitStreams } from "./request.ts";
 
 const beginning: Start = { from: { at: "earliest" }, byte: 0 };
 
@@ -111,4 +106,42 @@ function catchUp(c: Context<AppEnv>, page: Page, start: Start): Response {
   if (etag !== undefined && isNamed(etag, c.req.header("If-None-Match"))) return c.body(null, 304, headers);
   const body = pageBody(page, kindOf(page.state.contentType), start.byte);
   return c.body(paidBody(c.req.raw, body), 200, headers);
+}
+
+export const headRoute: Route = {
+  method: "head",
+  path: "/stream/{path}",
+  operationId: "headStream",
+  security: [{ bearer: ["read"] }],
+  summary: "A stream's end, type and expiry, in headers",
+  tags: ["streams"],
+  params: streamParams,
+  responses: {
+    200: {
+      description: "The stream.",
+      headers: headersTold("Stream-Next-Offset", "Stream-Closed", "Stream-TTL", "Stream-Expires-At"),
+    },
+    ...errorResponses,
+  },
+};
+
+/** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time. */
+async function head(c: Context<AppEnv>, api: Api): Promise<Response> {
+  const name = streamName(c);
+  await authorize(c, "read", name);
+  const { log } = await describeLog(await visitStreams(c, api), name, linearizable, false);
+  const { tail, state } = log;
+  return c.body(null, 200, {
+    ...endHeaders(tail, state.closed),
+    ...expiryHeaders(state),
+    "Content-Type": state.contentType ?? DEFAULT_TYPE,
+    "Cache-Control": "no-store",
+  });
+}
+
+function expiryHeaders({ ttlSeconds, expiresAt }: LogState): Record<string, string> {
+  return {
+    ...(ttlSeconds === null ? {} : { "Stream-TTL": String(ttlSeconds) }),
+    ...(expiresAt === null ? {} : { "Stream-Expires-At": new Date(expiresAt).toISOString() }),
+  };
 }

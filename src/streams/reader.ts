@@ -1,15 +1,18 @@
 import type { Context } from "hono";
-import type { AppEnv } from "../http/env.ts";
+import { type AppEnv, isOpen } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
+import { entityTags } from "../http/records-out/page-response.ts";
 import { invalidRequest } from "../http/validation.ts";
 import { PageReader } from "../routing/page-reader.ts";
 import type { Api } from "../routing/visit.ts";
 import { openBell } from "../sessions/open-socket.ts";
+import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
-import { kindOf } from "./content-type.ts";
+import { endHeaders } from "./headers.ts";
+import { DEFAULT_TYPE, kindOf } from "./messages.ts";
+import { tellableLength } from "./page-body.ts";
 import { linearizable, visitStreams } from "./request.ts";
-import { tellableLength } from "./text-flow.ts";
 
 /** The limits of a page: records, and their encoded bytes, in whole batches. */
 const limits = { limit: 100_000, max_bytes: 1_048_576 };
@@ -58,4 +61,51 @@ function isPlaceOfEvents(page: Page, byte: number): boolean {
 
 function invalidOffset(message: string): Problem {
   return invalidRequest("query", [{ path: ["offset"], message }]);
+}
+
+/** The headers of a page (§5.6). */
+export function pageHeaders(page: Page): Record<string, string> {
+  return {
+    ...endHeaders(page.next, isEnd(page)),
+    ...(page.complete ? { "Stream-Up-To-Date": "true" } : {}),
+    "Content-Type": page.state.contentType ?? DEFAULT_TYPE,
+  };
+}
+
+/**
+ * How long a page may be cached (§10.1), and its tag. Messages at a position never change. But a page that reaches the
+ * end of an open stream also says that there is no more: that is what `atTail` is for. A page from `now` on is
+ * different each time. Only what everybody may read is for shared caches.
+ */
+export function cacheHeaders(
+  c: Context,
+  page: Page,
+  { from, byte }: Start,
+  atTail: string | null,
+): Record<string, string> {
+  if (from.at === "tail") return { "Cache-Control": "no-store" };
+  const isForAll = isOpen(c.env) && c.req.header("Authorization") === undefined;
+  const isAtTail = page.complete && !isEnd(page);
+  const kept = `${isForAll ? "public" : "private"}, max-age=60, stale-while-revalidate=300`;
+  return {
+    "Cache-Control": (isAtTail ? atTail : null) ?? kept,
+    Vary: "Authorization",
+    ETag: etagOf(page, byte),
+  };
+}
+
+/**
+ * The entity tag of a page (§10.1): the life of the stream, the records, the byte in the first one, and whether they
+ * are the last for now or for ever, because the headers say that too.
+ */
+export function etagOf(page: Page, byte = 0): string {
+  const from = byte === 0 ? page.from : `${page.from}.${byte}`;
+  const end = isEnd(page) ? ":c" : page.complete ? ":t" : "";
+  return `"${page.log}:${from}:${page.next}${end}"`;
+}
+
+/** Whether `If-None-Match` names the tag, compared weakly (RFC 9110 §13.1.2). */
+export function isNamed(etag: string, header: string | undefined): boolean {
+  const tags = entityTags(header ?? "");
+  return tags.includes(etag) || tags.includes("*");
 }

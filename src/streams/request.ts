@@ -1,6 +1,17 @@
-import type { Context } from "hono";
-import type { AppEnv } from "../http/env.ts";
+import type { Context, Handler } from "hono";
+import { tryDecodeURIComponent } from "hono/utils/url";
+import { type AppEnv, prefixOf } from "../http/env.ts";
+import type { Routes } from "../http/lazy-app.ts";
+import { clusterName, logName, scopeParams } from "../http/parameters.ts";
+import { Problem } from "../http/problem.ts";
+import { describe, type Operation } from "../http/route.ts";
+import { clusterNameIn, MAIN, type Scope } from "../http/scope.ts";
+import { invalidRequest, validated } from "../http/validation.ts";
+import * as z from "../http/zod.ts";
+import type { Refusal } from "../log/outcome.ts";
+import { refusalProblem } from "../routing/refusal.ts";
 import { type Api, newest, type Visit, visit } from "../routing/visit.ts";
+import { endHeaders } from "./headers.ts";
 
 /** How long a request may take, ms, without its wait. */
 export const REQUEST_TIMEOUT_MS = 10_000;
@@ -11,4 +22,120 @@ export const linearizable = { timeout_ms: REQUEST_TIMEOUT_MS, ...newest } as con
 /** A request at its cluster. Throws the problem `cluster-not-found`. */
 export function visitStreams(c: Context<AppEnv>, api: Api): Promise<Visit> {
   return visit(c, api, REQUEST_TIMEOUT_MS);
+}
+
+/** An operation of this face, for the document, without the parts that depend on the scope. */
+export type Route = Omit<Operation, "params" | "operationId"> & {
+  /** Below the scope's base. `{path}` stands for a stream's path, with its slashes. */
+  readonly path: string;
+  readonly operationId: string;
+  /** Path parameters. */
+  readonly params: Readonly<Record<string, z.ZodType>>;
+};
+
+/**
+ * Serves a route in a scope, and adds it to the document. Its handler validates, because the answers are the
+ * protocol's.
+ */
+export function serveRoute(routes: Routes, scope: Scope, route: Route, handler: Handler<AppEnv>): void {
+  describeRoute(routes, scope, route);
+  routes.on(route.method, scope.base + route.path, handler);
+}
+
+/** Adds a route that is served elsewhere to the document. */
+export function describeRoute(routes: Routes, scope: Scope, route: Route): void {
+  const { params, ...rest } = route;
+  describe(routes, {
+    ...rest,
+    path: scope.base + route.path,
+    operationId: route.operationId + scope.suffix,
+    params: z.object({ ...scopeParams(scope).shape, ...params }),
+  });
+}
+
+/** The first segment of the control API's paths, which are not streams (§6). */
+const RESERVED_SEGMENT = "__ds";
+
+/** Path parameters of a stream. */
+export const streamParams = {
+  path: logName.openapi({
+    description: "The stream's path: a log's name. A slash in it is written / or %2F.",
+    example: "orders/eu",
+  }),
+};
+
+const params = z.object({ ...streamParams, cluster: clusterName.optional() });
+const streamPath = /^\/v1(?:\/clusters\/([^/]+))?\/stream\/(.+)$/;
+
+/** The log in a request's path. Throws the problems `route-not-found` and `invalid-request`. */
+export function streamName(c: Context<AppEnv>): string {
+  const { path = "", cluster } = c.req.param();
+  if (path.split("/", 1)[0] === RESERVED_SEGMENT)
+    throw new Problem("route-not-found", `There is no ${prefixOf(c.env)}${c.req.path}.`);
+  return validated(params, "path", { path, cluster }).path;
+}
+
+/** The log in `Stream-Forked-From`, the path of a stream of the same cluster. Throws `invalid-request`. */
+export function sourceName(c: Context<AppEnv>, header: string): string {
+  const prefix = prefixOf(c.env);
+  const below = header.startsWith(prefix) ? header.slice(prefix.length) : "";
+  const [, cluster = MAIN, path = ""] = streamPath.exec(below) ?? [];
+  const name = logName.safeParse(tryDecodeURIComponent(path));
+  if (name.success && cluster === clusterNameIn(c)) return name.data;
+  const message = "must be the path of a stream of this cluster";
+  throw invalidRequest("header", [{ path: ["stream-forked-from"], message }]);
+}
+
+type Reason<R extends Refusal["reason"]> = Extract<Refusal, { readonly reason: R }>;
+
+/** Why a stream is not created, with the protocol's status (§4.2, §5.1). */
+export function creationRefusal(refusal: Refusal, name: string): Problem {
+  switch (refusal.reason) {
+    case "log-gone":
+      return nameHeld(name);
+    case "log-incomplete":
+      return new Problem(refusal.reason, `The stream ${name}, or its source, is being restored.`);
+    case "beyond-tail":
+      return beyondSource();
+    default:
+      return refusalProblem(refusal, name);
+  }
+}
+
+/** Why an append or a close is refused, with the protocol's status and headers (§5.2). */
+export function writeRefusal(refusal: Refusal, name: string): Problem {
+  switch (refusal.reason) {
+    case "log-closed":
+      return withHeaders(refusalProblem(refusal, name), endHeaders(refusal.tail, true));
+    case "stale-producer-epoch":
+      return withHeaders(refusalProblem(refusal, name), { "Producer-Epoch": String(refusal.epoch) });
+    case "producer-sequence-gap":
+      return producerGap(refusal, name);
+    default:
+      return refusalProblem(refusal, name);
+  }
+}
+
+/** §4.2: the path of a stream that its forks still need is taken. */
+function nameHeld(name: string): Problem {
+  return new Problem("log-exists", `Forks of the deleted stream ${name} still need its messages.`);
+}
+
+function beyondSource(): Problem {
+  const message = "is beyond the source's end, or its sub-offset is";
+  return invalidRequest("header", [{ path: ["stream-fork-offset"], message }]);
+}
+
+/** §5.2.1: a new epoch that does not begin at 0 is not a gap. */
+function producerGap(gap: Reason<"producer-sequence-gap">, name: string): Problem {
+  if (gap.isNewEpoch)
+    return invalidRequest("header", [{ path: ["producer-seq"], message: "must be 0 in a new epoch" }]);
+  return withHeaders(refusalProblem(gap, name), {
+    "Producer-Expected-Seq": String(gap.expectedSeq),
+    "Producer-Received-Seq": String(gap.receivedSeq),
+  });
+}
+
+function withHeaders(problem: Problem, headers: Readonly<Record<string, string>>): Problem {
+  return new Problem(problem.kind, problem.message, { ...problem.options, headers });
 }

@@ -1,12 +1,19 @@
 import type { MiddlewareHandler } from "hono";
-import { allMethods, crossOrigin } from "../http/browsers/cross-origin.ts";
-import { prefixOf } from "../http/env.ts";
+import {
+  allMethods,
+  crossOrigin,
+  type OpenFace,
+  problemHeaders,
+  requestHeaders,
+} from "../http/browsers/cross-origin.ts";
+import { type AppEnv, prefixOf } from "../http/env.ts";
 import type { LazyApp } from "../http/lazy-app.ts";
+import type { ProblemOutput } from "../http/openapi.ts";
 import { Problem } from "../http/problem.ts";
 import { routingPath, type Scope, scopes, streamPaths } from "../http/scope.ts";
 import type { Api } from "../routing/visit.ts";
-import { streamsFace } from "./cross-origin.ts";
-import { protocolErrors } from "./subscriptions/errors.ts";
+import { headerDocs } from "./header-docs.ts";
+import { problemCode } from "./subscriptions/problem-code.ts";
 
 const stream = "/stream/{path}";
 const subscriptions = "/stream/__ds/subscriptions";
@@ -73,3 +80,41 @@ function streamsIn(app: LazyApp, api: Api, scope: Scope): void {
 function inScope(served: readonly string[], { base }: Scope): readonly string[] {
   return served.map((route) => route.replace("/", `${base}/`));
 }
+
+/** The protocol allows all pages, unless the operator names origins. */
+const streamsFace: OpenFace = {
+  allowHeaders: [
+    ...requestHeaders,
+    "Stream-Closed",
+    "Stream-Expires-At",
+    "Stream-Fork-Offset",
+    "Stream-Fork-Sub-Offset",
+    "Stream-Forked-From",
+    "Stream-Seq",
+    "Stream-TTL",
+  ],
+  exposeHeaders: [...new Set([...problemHeaders, ...Object.keys(headerDocs)])],
+  originsByDefault: "*",
+};
+
+/**
+ * Gives all errors below `__ds` the protocol's form (Durable Streams §7.1), so that a client finds the reason in one
+ * place. A problem keeps its status, headers and members.
+ */
+const protocolErrors: MiddlewareHandler<AppEnv> = async (c, next) => {
+  await next();
+  const { res: response } = c;
+  if (response.headers.get("Content-Type") !== "application/problem+json") return;
+  const {
+    type,
+    detail: message,
+    title: _title,
+    status: _status,
+    ...members
+  } = await response.json<ProblemOutput>();
+  const code = problemCode(type.slice(type.lastIndexOf("/") + 1));
+  const headers = new Headers(response.headers);
+  headers.set("Content-Type", "application/json");
+  const body = JSON.stringify({ error: { code, message, ...members } });
+  c.res = new Response(body, { status: response.status, headers });
+};

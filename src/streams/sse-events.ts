@@ -2,10 +2,9 @@ import * as z from "../http/zod.ts";
 import { ByteWriter } from "../log/bytes.ts";
 import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
-import type { ContentKind } from "./content-type.ts";
-import { formatOffset, type Place } from "./offset.ts";
-import { pageBody } from "./page-body.ts";
-import { TextFlow, type Told } from "./text-flow.ts";
+import { formatOffset, type Place } from "./headers.ts";
+import type { ContentKind } from "./messages.ts";
+import { pageBody, TextFlow, type Told } from "./page-body.ts";
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();

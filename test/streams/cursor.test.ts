@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { nextCursor } from "../../src/streams/cursor.ts";
+import { nextCursor } from "../../src/streams/live.ts";
 
 const epochMs = Date.UTC(2024, 9, 9);
 const intervalMs = 20_000;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { Problem } from "../../src/http/problem.ts";
-import { type EventSource, eventStream, STREAM_MS } from "../../src/streams/event-stream.ts";
+import { type EventSource, eventStream, STREAM_MS } from "../../src/streams/live.ts";
 import { plans } from "../../src/strict/rules.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 import { pageOf, text } from "./pages.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ContentKind } from "../../src/streams/content-type.ts";
+import type { ContentKind } from "../../src/streams/messages.ts";
 import { event, PageEvents } from "../../src/streams/sse-events.ts";
 import type { Page } from "../../src/transport/protocol.ts";
 import { bytes, json, pageOf, text } from "./pages.ts";

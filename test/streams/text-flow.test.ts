@@ -1,10 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { LogRecord } from "../../src/log/records.ts";
-import type { Place } from "../../src/streams/offset.ts";
-import { parseOffset } from "../../src/streams/offset.ts";
+import { type Place, parseOffset } from "../../src/streams/headers.ts";
+import { TextFlow, tellableLength } from "../../src/streams/page-body.ts";
 import { PageEvents } from "../../src/streams/sse-events.ts";
-import { TextFlow, tellableLength } from "../../src/streams/text-flow.ts";
 import { bytes, pageOf, text } from "./pages.ts";
 
 const utf8 = {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { etagOf, isNamed } from "../../src/streams/validators.ts";
+import { etagOf, isNamed } from "../../src/streams/reader.ts";
 import { pageOf, text } from "./pages.ts";
 
 describe("the entity tag of a page", () => {

@@ -1,6 +1,6 @@
 import { encodeBase64Url } from "hono/utils/encode";
 import * as z from "../../http/zod.ts";
-import { formatOffset } from "../offset.ts";
+import { formatOffset } from "../headers.ts";
 import { literalPrefix } from "./glob.ts";
 import type { Ack, SubscriptionConfiguration } from "./state.ts";
 import { isPathPattern, isStreamPath, writtenPath } from "./stream-path.ts";

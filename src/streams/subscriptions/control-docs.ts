@@ -1,4 +1,4 @@
-import type { Route } from "../route.ts";
+import type { Route } from "../request.ts";
 import { subscriptionInput } from "./configuration.ts";
 import { refusals, shared } from "./docs.ts";
 import { linkedPath, streamsInput, subscriptionParams } from "./input.ts";

@@ -1,5 +1,5 @@
 import type * as z from "../../http/zod.ts";
-import { formatOffset } from "../offset.ts";
+import { formatOffset } from "../headers.ts";
 import { isStopped } from "./backoff.ts";
 import { type EndsByPath, type LinkInfo, linkInfos, linkType } from "./links.ts";
 import type { StreamInfo, subscriptionOutput, subscriptionsOutput } from "./output.ts";

@@ -1,7 +1,7 @@
 import type { OpenAPIRegistry } from "@asteasolutions/zod-to-openapi";
 import type { Routes } from "../../http/lazy-app.ts";
 import * as z from "../../http/zod.ts";
-import type { Route } from "../route.ts";
+import type { Route } from "../request.ts";
 import { controlOutput } from "../sse-events.ts";
 import { refusals, shared } from "./docs.ts";
 import { notificationOutput, publicKeyOutput, wakeEventOutput } from "./output.ts";

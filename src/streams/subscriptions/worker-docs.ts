@@ -1,4 +1,4 @@
-import type { Route } from "../route.ts";
+import type { Route } from "../request.ts";
 import { refusals, shared } from "./docs.ts";
 import { ackInput, claimInput, subscriptionParams, wakeInput } from "./input.ts";
 import { ackOutput, claimOutput } from "./output.ts";

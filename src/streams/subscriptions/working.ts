@@ -1,4 +1,4 @@
-import { parseOffset } from "../offset.ts";
+import { parseOffset } from "../headers.ts";
 import { afterDelivery, nextRetry } from "./backoff.ts";
 import { isInFlight } from "./delivering.ts";
 import { allAcked, type EndsByPath, isOfEarlierLife, type Look, relinked, told } from "./links.ts";

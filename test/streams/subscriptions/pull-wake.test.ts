@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { formatOffset } from "../../../src/streams/offset.ts";
+import { formatOffset } from "../../../src/streams/headers.ts";
 import type { OperationReply } from "../../../src/streams/subscriptions/operation.ts";
 import { Stage } from "./stage.ts";
 

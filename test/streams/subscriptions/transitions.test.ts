@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { formatOffset } from "../../../src/streams/offset.ts";
+import { formatOffset } from "../../../src/streams/headers.ts";
 import { delivered, failed, finished } from "../../../src/streams/subscriptions/delivering.ts";
 import type { Subscription, SubscriptionConfiguration } from "../../../src/streams/subscriptions/state.ts";
 import { expired, looked } from "../../../src/streams/subscriptions/waking.ts";
