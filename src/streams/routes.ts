@@ -13,7 +13,7 @@ import { Problem } from "../http/problem.ts";
 import { routingPath, type Scope, scopes, streamPaths } from "../http/scope.ts";
 import type { Api } from "../routing/visit.ts";
 import { headerDocs } from "./header-docs.ts";
-import { problemCode } from "./subscriptions/problem-code.ts";
+import { problemCode } from "./subscriptions/refusal.ts";
 
 const stream = "/stream/{path}";
 const subscriptions = "/stream/__ds/subscriptions";
@@ -50,7 +50,7 @@ const secure: MiddlewareHandler = async (c, next) => {
 export function streamRoutes(app: LazyApp, api: Api): void {
   const shared = crossOrigin(app, streamsFace);
   for (const path of streamPaths) app.use(path, secure, shared);
-  app.load([], async (routes) => (await import("./subscriptions/wake-docs.ts")).describeMessages(routes));
+  app.load([], async (routes) => (await import("./subscriptions/docs.ts")).describeMessages(routes));
   for (const scope of scopes) subscriptionsIn(app, api, scope);
   for (const scope of scopes) streamsIn(app, api, scope);
 }

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import { problemTable } from "../../src/http/problem-table.ts";
 import { headerDocs } from "../../src/streams/header-docs.ts";
-import { problemCode } from "../../src/streams/subscriptions/problem-code.ts";
+import { problemCode } from "../../src/streams/subscriptions/refusal.ts";
 import { type Answered, Harness } from "../api/harness.ts";
 
 interface ResponseDocs {

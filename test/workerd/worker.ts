@@ -5,6 +5,7 @@ import type { Persist } from "../../src/raft/ready.ts";
 import { TimberlineNode as Node } from "../../src/sessions/timberline-node.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
+import "../../src/streams/subscriptions/subscriptions.ts";
 import { TimberlineDeliverer as Deliverer } from "../../src/streams/subscriptions/deliverer.ts";
 import { strictObject, strictWorker } from "../../src/strict/strict.ts";
 import worker from "../../src/worker.ts";
@@ -13,7 +14,6 @@ import worker from "../../src/worker.ts";
 import "../../src/sessions/sockets.ts";
 import "../../src/streams/stream-routes.ts";
 import "../../src/streams/subscriptions/routes.ts";
-import "../../src/streams/subscriptions/subscriptions.ts";
 
 /** An object with nothing but its storage. */
 export class BareObject extends DurableObject {}

@@ -2,8 +2,11 @@ import type { Contents, FoundLog } from "../../backup/contents.ts";
 import { TimberlineError } from "../../client/errors.ts";
 import type { Subscription, SubscriptionSettings } from "../../client/subscription.ts";
 import type { Timberline } from "../../client/timberline.ts";
-import { decodeSubscription } from "../../streams/subscriptions/codec.ts";
-import type { Link, SubscriptionConfiguration } from "../../streams/subscriptions/state.ts";
+import {
+  decodeSubscription,
+  type Link,
+  type SubscriptionConfiguration,
+} from "../../streams/subscriptions/state.ts";
 import { Failure, sentenceOf } from "../failure.ts";
 
 type LogsByName = ReadonlyMap<string, FoundLog>;

@@ -1,9 +1,41 @@
 import { encodeBase64Url } from "hono/utils/encode";
+import { logName } from "../../http/parameters.ts";
 import * as z from "../../http/zod.ts";
+import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { formatOffset } from "../headers.ts";
-import { literalPrefix } from "./glob.ts";
 import type { Ack, SubscriptionConfiguration } from "./state.ts";
-import { isPathPattern, isStreamPath, writtenPath } from "./stream-path.ts";
+
+/** A path below the stream root, as a client writes it: it may have slashes at its ends, which are removed. */
+export const writtenPath = z
+  .string()
+  .max(LOG_NAME_LENGTH_MAX + 2, `must have at most ${LOG_NAME_LENGTH_MAX} characters`)
+  .transform(normalizedPath);
+
+function normalizedPath(path: string): string {
+  let start = 0;
+  let end = path.length;
+  while (path[start] === "/") start += 1;
+  while (end > start && path[end - 1] === "/") end -= 1;
+  return path.slice(start, end);
+}
+
+/**
+ * Whether a normalized path can name an application's stream. Logs of the system are not streams, and paths below
+ * `__ds` neither.
+ */
+export function isStreamPath(path: string): boolean {
+  return logName.safeParse(path).success;
+}
+
+/** Whether a normalized path is a pattern of such paths, in which only whole segments are `*` or `**`. */
+function isPathPattern(pattern: string): boolean {
+  return isStreamPath(
+    pattern
+      .split("/")
+      .map((segment) => (isWild(segment) ? "any" : segment))
+      .join("/"),
+  );
+}
 
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };
 const descriptionLengthMax = 1_024;
@@ -131,4 +163,42 @@ export async function configurationHash(configuration: SubscriptionConfiguration
 export function targetsOf({ pattern, streams, wakeStream }: SubscriptionConfiguration): readonly string[] {
   const prefixes = pattern === null ? [] : [literalPrefix(pattern)];
   return [...prefixes, ...streams, ...(wakeStream === null ? [] : [wakeStream])];
+}
+
+/**
+ * Whether a stream's path matches a pattern (Durable Streams §6.2): `*` is one segment, `**` zero or more, any other
+ * segment itself. After a mismatch only the last `**` takes one more segment, so no pattern takes long.
+ */
+export function matchesGlob(pattern: string, path: string): boolean {
+  const wanted = pattern.split("/");
+  const segments = path.split("/");
+  let [place, skip, skippedTo] = [0, -1, 0];
+  for (let at = 0; at < segments.length; ) {
+    if (wanted[place] === "**") {
+      skip = place++;
+      skippedTo = at;
+    } else if (wanted[place] === "*" || wanted[place] === segments[at]) {
+      place += 1;
+      at += 1;
+    } else if (skip === -1) return false;
+    else {
+      place = skip + 1;
+      at = ++skippedTo;
+    }
+  }
+  return wanted.slice(place).every((segment) => segment === "**");
+}
+
+/** The prefix of all matching paths. */
+export function literalPrefix(pattern: string): string {
+  const segments = pattern.split("/");
+  const wild = segments.findIndex(isWild);
+  if (wild === -1) return pattern;
+  const literal = segments.slice(0, wild).join("/");
+  return segments[wild] === "*" && wild > 0 ? `${literal}/` : literal;
+}
+
+/** Whether a segment of a pattern is a wildcard. */
+function isWild(segment: string): boolean {
+  return segment === "*" || segment === "**";
 }

@@ -1,11 +1,11 @@
 import type { Quota } from "../../log/documents.ts";
-import type { Backing } from "./backing.ts";
 import { configurationHash, LINKS_MAX, PREFIX_LINKS_MAX, SUBSCRIPTIONS_MAX } from "./configuration.ts";
 import { firstLinks, isMatched, linked, unlinked } from "./links.ts";
 import { type Creation, noContent, notFound, type OperationReply, refusalReply } from "./operation.ts";
 import { refusal, type SubscriptionRefusal } from "./refusal.ts";
 import { busy, type Registry } from "./registry.ts";
 import type { Ack, Subscription } from "./state.ts";
+import type { Backing } from "./store.ts";
 import type { Streams } from "./streams.ts";
 import { begun } from "./working.ts";
 

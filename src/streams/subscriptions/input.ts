@@ -1,6 +1,5 @@
 import * as z from "../../http/zod.ts";
-import { LINKS_MAX, streamPath } from "./configuration.ts";
-import { writtenPath } from "./stream-path.ts";
+import { LINKS_MAX, streamPath, writtenPath } from "./configuration.ts";
 
 const workerLengthMax = 256;
 

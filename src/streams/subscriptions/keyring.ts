@@ -1,6 +1,5 @@
+import { encodeBase64Url } from "hono/utils/encode";
 import type * as z from "../../http/zod.ts";
-import { isStepDue, type KeyRing, publicKeysOf, turned } from "./key-rotation.ts";
-import { newKey, newSecret, publishedKey, type SigningKey, signingKeyOf } from "./keys.ts";
 import type { publicKeyOutput } from "./output.ts";
 import type { RegistryParts } from "./registry.ts";
 
@@ -75,3 +74,110 @@ export class Keyring {
     this.#around.note("keys", JSON.stringify(ring));
   }
 }
+
+/** How long a key signs before the next one is published, ms. */
+export const KEY_LIFE_MS = 90 * 86_400_000;
+
+/**
+ * How long a key is published before it signs, and after it has signed, ms. Afterwards no verifier still has a key set
+ * without the new key, or accepts such old signatures of the last one (Durable Streams §6.5, §7.1).
+ */
+export const KEY_OVERLAP_MS = 86_400_000;
+
+/** The keys of webhook signatures. */
+interface KeyRing {
+  /** When the last step was made, ms since the epoch. */
+  readonly since: number;
+  /** Signs. */
+  readonly active: PrivateKey;
+  /** Published, and signs next. */
+  readonly next: PrivateKey | null;
+  /** Has signed before. */
+  readonly retired: PublicKey | null;
+}
+
+/** Whether the next key must be published, or the published one must begin to sign. */
+function isStepDue({ next, since }: KeyRing, now: number): boolean {
+  return now >= since + (next === null ? KEY_LIFE_MS : KEY_OVERLAP_MS);
+}
+
+/** The ring after the next step. `made` is a new key, for a step that needs one; null: there is no ring yet. */
+function turned(ring: KeyRing | null, made: PrivateKey, now: number): KeyRing {
+  if (ring === null) return { since: now, active: made, next: null, retired: null };
+  const { active, next } = ring;
+  // When the next key is published, the last retired one is not needed any more.
+  if (next === null) return { since: now, active, next: made, retired: null };
+  return { since: now, active: next, next: null, retired: publicPart(active) };
+}
+
+/** The public keys: first the key that signs, then the others to publish. */
+function publicKeysOf({ since, active, next, retired }: KeyRing, now: number): readonly PublicKey[] {
+  const isRecent = now < since + KEY_OVERLAP_MS;
+  return [
+    publicPart(active),
+    ...(next === null ? [] : [publicPart(next)]),
+    ...(retired !== null && isRecent ? [retired] : []),
+  ];
+}
+
+const secretBytes = 32;
+const algorithm = { name: "Ed25519" };
+const utf8 = new TextEncoder();
+
+/** A public key of Ed25519 (RFC 8037). */
+interface PublicKey {
+  readonly kty: "OKP";
+  readonly crv: "Ed25519";
+  readonly x: string;
+}
+
+interface PrivateKey extends PublicKey {
+  readonly d: string;
+}
+
+export interface SigningKey {
+  readonly kid: string;
+  readonly privateKey: CryptoKey;
+}
+
+export async function newKey(): Promise<PrivateKey> {
+  const pair = (await crypto.subtle.generateKey(algorithm, true, ["sign", "verify"])) as CryptoKeyPair;
+  const { x = "", d = "" } = (await crypto.subtle.exportKey("jwk", pair.privateKey)) as JsonWebKey;
+  return { kty: "OKP", crv: "Ed25519", x, d };
+}
+
+export function newSecret(): string {
+  return unpadded(crypto.getRandomValues(new Uint8Array(secretBytes)).buffer);
+}
+
+function publicPart({ kty, crv, x }: PublicKey): PublicKey {
+  return { kty, crv, x };
+}
+
+/** Imports a key for signing. */
+export async function signingKeyOf(key: PrivateKey): Promise<SigningKey> {
+  const { kty, crv, x, d } = key;
+  const privateKey = await crypto.subtle.importKey("jwk", { kty, crv, x, d }, algorithm, false, ["sign"]);
+  return { kid: await keyId(key), privateKey };
+}
+
+/** A key in its published form (§6.5). */
+export async function publishedKey(key: PublicKey): Promise<z.infer<typeof publicKeyOutput>> {
+  return { ...publicPart(key), kid: await keyId(key), use: "sig", alg: "EdDSA" };
+}
+
+/** The header `Webhook-Signature` of a body, sent at `now`, ms since the epoch (§7.1). */
+export async function signature({ kid, privateKey }: SigningKey, body: string, now: number): Promise<string> {
+  const timestamp = Math.floor(now / 1_000);
+  const signed = utf8.encode(`${timestamp}.${body}`);
+  const bytes = await crypto.subtle.sign(algorithm, privateKey, signed);
+  return `t=${timestamp},kid=${kid},ed25519=${unpadded(bytes)}`;
+}
+
+/** The thumbprint of a key (RFC 7638 §3), as an id. */
+async function keyId({ crv, kty, x }: PublicKey): Promise<string> {
+  const canonical = JSON.stringify({ crv, kty, x });
+  return `ds_${unpadded(await crypto.subtle.digest("SHA-256", utf8.encode(canonical)))}`;
+}
+
+const unpadded = (bytes: ArrayBufferLike): string => encodeBase64Url(bytes).replace(/=+$/, "");

@@ -1,6 +1,5 @@
-import { matchesGlob } from "./glob.ts";
+import { isStreamPath, matchesGlob } from "./configuration.ts";
 import type { Link, Subscription, SubscriptionConfiguration } from "./state.ts";
-import { isStreamPath } from "./stream-path.ts";
 
 /** The bounds of a stream, as sequence numbers. Its records are those from `earliest` to before `tail`. */
 export interface StreamEnds {

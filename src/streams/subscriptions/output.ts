@@ -1,7 +1,6 @@
 import { problemTable } from "../../http/problem-table.ts";
 import * as z from "../../http/zod.ts";
-import { problemCode } from "./problem-code.ts";
-import { refusalStatus } from "./refusal.ts";
+import { problemCode, refusalStatus } from "./refusal.ts";
 
 const offset = z.string().openapi({ description: "Where reading continues." });
 const linkType = z

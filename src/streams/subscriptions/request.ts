@@ -1,4 +1,6 @@
 import type { Context } from "hono";
+import { type Action, allows, assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts";
+import { credentialInHeader } from "../../http/auth/credential.ts";
 import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
@@ -11,9 +13,9 @@ import { callOf } from "../../routing/world.ts";
 import { askDeliverer, clockAheadMs, delivererPaths } from "../../transport/deliverer.ts";
 import { TransportError } from "../../transport/transport-error.ts";
 import { REQUEST_TIMEOUT_MS, type Route, serveRoute } from "../request.ts";
-import { backingOf } from "./backing.ts";
-import { Documents } from "./documents.ts";
+import { targetsOf } from "./configuration.ts";
 import { subscriptionParams } from "./input.ts";
+import type { CallerKeys } from "./keyring.ts";
 import {
   isChange,
   type Operation,
@@ -22,6 +24,8 @@ import {
   refusalReply,
 } from "./operation.ts";
 import { type RefusalCode, refusal } from "./refusal.ts";
+import type { Subscription } from "./state.ts";
+import { backingOf, Documents, Store } from "./store.ts";
 
 /** How long an operation may take, ms: it reads and writes, some of it several times. */
 const operationTimeoutMs = 30_000;
@@ -101,7 +105,7 @@ export function documentsOf(c: Context<AppEnv>, api: Api): Documents {
  * What a stranger's request reads in the cluster in the path. If there is no such cluster, it gets what a new cluster would
  * give: strangers do not learn which clusters exist.
  */
-export async function readByStranger<T>(reading: Promise<T>, ofNew: T): Promise<T> {
+async function readByStranger<T>(reading: Promise<T>, ofNew: T): Promise<T> {
   try {
     return await reading;
   } catch (error) {
@@ -127,4 +131,123 @@ export function parsed<T extends z.ZodType>(schema: T, value: unknown, where: st
   const [issue] = error.issues;
   const at = [where, ...(issue?.path ?? [])].join(".");
   throw new SubscriptionRefused("INVALID_REQUEST", `${at}: ${issue?.message ?? "is not valid"}`);
+}
+
+/**
+ * Checks that the request's token allows `action` on all of these streams; for a pattern, on all streams with its
+ * prefix. Without any, it must allow the action on some streams. Throws the problems `unauthorized`, `forbidden` and
+ * `auth-not-configured`.
+ */
+export async function authorizeTargets(
+  c: Context<AppEnv>,
+  action: Action,
+  targets: readonly string[],
+): Promise<Grant> {
+  const grant = await authenticate(c, credentialInHeader(c));
+  assertAllAllowed(c, grant, action, targets);
+  return grant;
+}
+
+/**
+ * A subscription's id begins with the prefix of the tokens that may use it, as a log's name does. So tokens for different logs never get in
+ * each other's way. A token may leave its prefix out.
+ */
+export function idOf({ prefix }: Grant, id: string): string {
+  return parsed(subscriptionParams.id, id.startsWith(prefix) ? id : prefix + id, "id");
+}
+
+/**
+ * The id of the subscription in the path, if the request's token allows `action` on all that it has. A token for all streams needs no look
+ * at them. Throws as `authorizeTargets`.
+ */
+export async function authorizeSubscription(c: Context<AppEnv>, api: Api, action: Action): Promise<string> {
+  const grant = await authenticate(c, credentialInHeader(c));
+  assertAllAllowed(c, grant, action, []);
+  const id = idOf(grant, subscriptionInPath(c));
+  const stored = grant.prefix === "" ? null : await new Store(documentsOf(c, api)).get(id);
+  if (stored !== null) assertAllAllowed(c, grant, action, targetsIn(stored.subscription));
+  return id;
+}
+
+/** The subscriptions that the request's token may read, by id. Throws as `authorizeTargets`. */
+export async function readableSubscriptions(c: Context<AppEnv>, api: Api): Promise<readonly Subscription[]> {
+  const grant = await authenticate(c, credentialInHeader(c));
+  assertAllAllowed(c, grant, "read", []);
+  const mayRead = (target: string): boolean => allows(grant, "read", clusterNameIn(c), target);
+  const stored = await new Store(documentsOf(c, api)).all(grant.prefix);
+  return stored.map(({ subscription }) => subscription).filter((one) => targetsIn(one).every(mayRead));
+}
+
+/** What a token must cover for a subscription: its pattern's beginning, and the streams that are linked by name. */
+function targetsIn({ configuration, links }: Subscription): readonly string[] {
+  const paths = links.filter(({ isExplicit }) => isExplicit).map(({ path }) => path);
+  return [...targetsOf(configuration), ...paths];
+}
+
+function assertAllAllowed(
+  c: Context<AppEnv>,
+  grant: Grant,
+  action: Action,
+  targets: readonly string[],
+): void {
+  for (const target of [grant.prefix, ...targets]) assertAllowed(grant, action, clusterNameIn(c), target);
+}
+
+/** How old the keys of a request without a valid token may be, ms. For this long, an isolate may not know a new key. */
+const keptMs = 60_000;
+
+/** How soon a cluster that had no secret is asked again, ms: a worker may have claimed since. */
+const noSecretMs = 1_000;
+
+const noKeys: CallerKeys = { published: [], secret: null };
+
+/**
+ * The keys of clusters, as this isolate last saw them. Anyone may ask for them, so that wakes no node, and the object that has them only
+ * once a minute.
+ */
+export class KnownKeys {
+  readonly #api: Api;
+  readonly #known = new Map<string, { readonly keys: CallerKeys; readonly at: number }>();
+
+  constructor(api: Api) {
+    this.#api = api;
+  }
+
+  /** The keys of the cluster in the path, at most `ageMs` old. A cluster that is not there has none. Throws the problem `timeout`. */
+  async of(c: Context<AppEnv>, ageMs: number = keptMs): Promise<CallerKeys> {
+    const cluster = clusterNameIn(c);
+    const now = this.#api.world.now();
+    const known = this.#known.get(cluster);
+    if (known !== undefined && now < known.at + ageMs) return known.keys;
+    // Meanwhile other requests get what is known.
+    if (known !== undefined) this.#known.set(cluster, { ...known, at: now });
+    return readByStranger(this.#ask(c, cluster, now), noKeys);
+  }
+
+  /** The secret of worker tokens; null: there is no such token yet. */
+  async secret(c: Context<AppEnv>): Promise<string | null> {
+    return (await this.of(c)).secret ?? (await this.of(c, noSecretMs)).secret;
+  }
+
+  /** The keys may have changed just now. */
+  forget(c: Context<AppEnv>): void {
+    this.#known.delete(clusterNameIn(c));
+  }
+
+  async #ask(c: Context<AppEnv>, name: string, now: number): Promise<CallerKeys> {
+    const call = callOf(c, this.#api.world, REQUEST_TIMEOUT_MS);
+    const cluster = await this.#api.directory.resolveForAnyone(call, name, now);
+    try {
+      const { DELIVERERS: deliverers } = c.env;
+      const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, REQUEST_TIMEOUT_MS);
+      if (!answer.ok) throw new TransportError(`the deliverer of ${name} gives no keys`);
+      const keys = await answer.json<CallerKeys>();
+      this.#known.set(name, { keys, at: now });
+      return keys;
+    } catch (cause) {
+      if (!(cause instanceof TransportError)) throw cause;
+      if (cause.limit !== undefined) throw limitReached(cause.limit);
+      throw new Problem("timeout", "The keys of the subscriptions could not be read in time.", { cause });
+    }
+  }
 }

@@ -4,11 +4,9 @@ import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import type { Scope } from "../../http/scope.ts";
 import type { Api } from "../../routing/visit.ts";
-import { authorizeTargets } from "./access.ts";
-import { KnownKeys } from "./caller-keys.ts";
 import { controlRoutes } from "./control-routes.ts";
-import { operate, serveControl } from "./request.ts";
-import { keysRoute, revokeKeysRoute } from "./wake-docs.ts";
+import { keysRoute, revokeKeysRoute } from "./docs.ts";
+import { authorizeTargets, KnownKeys, operate, serveControl } from "./request.ts";
 import { workerRoutes } from "./worker-routes.ts";
 
 /** The reserved control routes of Durable Streams (§6, §7), below `__ds` at a stream root. */

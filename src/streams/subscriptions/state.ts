@@ -1,4 +1,6 @@
 import type { Limits } from "../../log/documents.ts";
+import { CodecError, pack, unpack } from "../../log/packed.ts";
+
 /** The configuration of a subscription (Durable Streams §6.2), normalized. */
 export interface SubscriptionConfiguration {
   readonly type: "webhook" | "pull-wake";
@@ -99,4 +101,20 @@ export interface WakeRef {
 /** A reference to the wake in flight; null if there is none. */
 export function wakeRef({ generation, wake }: Subscription): WakeRef | null {
   return wake === null ? null : { generation, wakeId: wake.id };
+}
+
+/**
+ * A map, so that a later version can add a member, which this one ignores. After it, a unique part that makes each
+ * value different.
+ */
+export function encodeSubscription(subscription: Subscription): Uint8Array {
+  return pack([subscription, crypto.randomUUID()]);
+}
+
+/** Decodes what `encodeSubscription` gave. Throws `CodecError`. */
+export function decodeSubscription(value: Uint8Array): Subscription {
+  const [subscription] = unpack(value);
+  if (typeof subscription === "object" && subscription !== null && "incarnation" in subscription)
+    return subscription as Subscription;
+  throw new CodecError("a document is not a subscription");
 }

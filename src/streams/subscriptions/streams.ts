@@ -1,10 +1,10 @@
 import { costMs, type Pace, resultCostMs } from "../../transport/pace.ts";
 import type { Names } from "../../transport/protocol.ts";
-import type { Backing } from "./backing.ts";
-import { literalPrefix } from "./glob.ts";
+import { literalPrefix } from "./configuration.ts";
 import type { ChangedLogs } from "./known.ts";
 import { type EndsByPath, hasRoomAgain, isMatched, isPending, type Look, type StreamEnds } from "./links.ts";
 import type { Subscription } from "./state.ts";
+import type { Backing } from "./store.ts";
 
 const namesMax = 1_000;
 const endsMax = 1_000;

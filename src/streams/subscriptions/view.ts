@@ -1,9 +1,9 @@
 import type * as z from "../../http/zod.ts";
 import { formatOffset } from "../headers.ts";
-import { isStopped } from "./backoff.ts";
 import { type EndsByPath, type LinkInfo, linkInfos, linkType } from "./links.ts";
 import type { StreamInfo, subscriptionOutput, subscriptionsOutput } from "./output.ts";
 import type { Subscription } from "./state.ts";
+import { isStopped } from "./waking.ts";
 
 /** The streams with their present ends. */
 export function currentStreams({ links }: Subscription, ends: EndsByPath): StreamInfo[] {

@@ -5,12 +5,20 @@ import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import type { Api } from "../../routing/visit.ts";
-import { authorizeSubscription } from "./access.ts";
-import type { KnownKeys } from "./caller-keys.ts";
-import { ackInput, claimInput, wakeInput } from "./input.ts";
-import { jsonBody, operate, SubscriptionRefused, serveControl, subscriptionInPath } from "./request.ts";
+import type { Route } from "../request.ts";
+import { refusals, shared } from "./docs.ts";
+import { ackInput, claimInput, subscriptionParams, wakeInput } from "./input.ts";
+import { ackOutput, claimOutput } from "./output.ts";
+import {
+  authorizeSubscription,
+  jsonBody,
+  type KnownKeys,
+  operate,
+  SubscriptionRefused,
+  serveControl,
+  subscriptionInPath,
+} from "./request.ts";
 import { claimsOf, payerOf } from "./tokens.ts";
-import { ackRoute, callbackRoute, claimRoute, releaseRoute } from "./worker-docs.ts";
 
 /** The routes of workers (Durable Streams §7). All but the claim need the token of the wake. */
 export function workerRoutes(routes: Routes, api: Api, scope: Scope, known: KnownKeys): void {
@@ -63,3 +71,65 @@ async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise
 
 const invalid = (): SubscriptionRefused =>
   new SubscriptionRefused("TOKEN_INVALID", "The request carries no token of this subscription.");
+
+const path = "/stream/__ds/subscriptions/{id}";
+const byToken = { ...shared, security: [{ wake: [] }], params: subscriptionParams };
+const acknowledged = {
+  description: "The cursors have moved.",
+  content: { "application/json": { schema: ackOutput } },
+};
+
+const claimRoute: Route = {
+  ...shared,
+  method: "post",
+  path: `${path}/claim`,
+  operationId: "claimWake",
+  security: [{ bearer: ["append"] }],
+  summary: "Take the wake in flight, or a new one, if there is work",
+  params: subscriptionParams,
+  body: claimInput,
+  responses: {
+    200: {
+      description: "The worker has the wake.",
+      content: { "application/json": { schema: claimOutput } },
+    },
+    ...refusals("SUBSCRIPTION_NOT_FOUND", "ALREADY_CLAIMED", "NO_PENDING_WORK"),
+  },
+};
+
+const acknowledging = {
+  ...byToken,
+  method: "post",
+  body: ackInput,
+  responses: {
+    200: acknowledged,
+    ...refusals(...(["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED", "INVALID_OFFSET"] as const)),
+  },
+} as const;
+
+const callbackRoute: Route = {
+  ...acknowledging,
+  path: `${path}/callback`,
+  operationId: "answerWake",
+  summary: "Acknowledge as the webhook that was called",
+};
+
+const ackRoute: Route = {
+  ...acknowledging,
+  path: `${path}/ack`,
+  operationId: "acknowledgeWake",
+  summary: "Acknowledge as the worker that has claimed",
+};
+
+const releaseRoute: Route = {
+  ...byToken,
+  method: "post",
+  path: `${path}/release`,
+  operationId: "releaseWake",
+  summary: "Release a claimed wake",
+  body: wakeInput,
+  responses: {
+    204: { description: "Other workers can claim it." },
+    ...refusals("TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED"),
+  },
+};

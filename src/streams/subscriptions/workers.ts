@@ -1,5 +1,4 @@
 import type * as z from "../../http/zod.ts";
-import { isStopped } from "./backoff.ts";
 import type { Keyring } from "./keyring.ts";
 import type { Look } from "./links.ts";
 import {
@@ -17,6 +16,7 @@ import type { Subscription } from "./state.ts";
 import type { Streams } from "./streams.ts";
 import { mintToken, tokenFault } from "./tokens.ts";
 import { currentStreams } from "./view.ts";
+import { isStopped } from "./waking.ts";
 import { acked, claimed, released, type Transition, wrongType } from "./working.ts";
 
 type ClaimOperation = Extract<Operation, { readonly kind: "claim" }>;

@@ -1,10 +1,8 @@
 import { parseOffset } from "../headers.ts";
-import { afterDelivery, nextRetry } from "./backoff.ts";
-import { isInFlight } from "./delivering.ts";
 import { allAcked, type EndsByPath, isOfEarlierLife, type Look, relinked, told } from "./links.ts";
 import { refusal, type SubscriptionRefusal } from "./refusal.ts";
 import type { Ack, Link, Subscription, WakeRef } from "./state.ts";
-import { firstPending, looked, woken } from "./waking.ts";
+import { afterDelivery, firstPending, isInFlight, looked, nextRetry, woken } from "./waking.ts";
 
 /** The result of a worker's request. A refusal may still have changed something. */
 export interface Transition {

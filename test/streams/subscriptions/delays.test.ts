@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { delaysOf } from "../../../src/streams/subscriptions/delays.ts";
+import { delaysOf } from "../../../src/streams/subscriptions/registry.ts";
 import { pull, subscriptionOf } from "./fixture.ts";
 
 const idle = subscriptionOf(pull);

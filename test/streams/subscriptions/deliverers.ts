@@ -1,8 +1,8 @@
 import type { Env } from "../../../src/http/env.ts";
 import { createApi } from "../../../src/routing/visit.ts";
-import { backingOf } from "../../../src/streams/subscriptions/backing.ts";
+import { serve } from "../../../src/streams/subscriptions/deliverer.ts";
 import type { RegistryParts } from "../../../src/streams/subscriptions/registry.ts";
-import { serve } from "../../../src/streams/subscriptions/serve.ts";
+import { backingOf } from "../../../src/streams/subscriptions/store.ts";
 import { Subscriptions } from "../../../src/streams/subscriptions/subscriptions.ts";
 import { delivererPaths } from "../../../src/transport/deliverer.ts";
 import type { FakeNodes } from "../../api/fake-nodes.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { SUBSCRIPTIONS_LOG } from "../../../src/log/limits.ts";
-import { Documents } from "../../../src/streams/subscriptions/documents.ts";
+import { Documents } from "../../../src/streams/subscriptions/store.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);

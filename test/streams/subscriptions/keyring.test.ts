@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
-import { KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../../src/streams/subscriptions/key-rotation.ts";
-import { Keyring } from "../../../src/streams/subscriptions/keyring.ts";
+import { KEY_LIFE_MS, KEY_OVERLAP_MS, Keyring } from "../../../src/streams/subscriptions/keyring.ts";
 
 const minute = 60_000;
 

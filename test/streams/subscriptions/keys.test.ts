@@ -5,7 +5,7 @@ import {
   publishedKey,
   signature,
   signingKeyOf,
-} from "../../../src/streams/subscriptions/keys.ts";
+} from "../../../src/streams/subscriptions/keyring.ts";
 
 const utf8 = new TextEncoder();
 

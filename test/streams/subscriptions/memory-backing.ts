@@ -7,7 +7,7 @@ import { evaluate } from "../../../src/node/reading/queries.ts";
 import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
 import { createEntry } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import type { Backing } from "../../../src/streams/subscriptions/backing.ts";
+import type { Backing } from "../../../src/streams/subscriptions/store.ts";
 import type { ResultOf } from "../../../src/transport/answers.ts";
 import type { Query } from "../../../src/transport/protocol.ts";
 import { lastIndex as lastIndexOf, persist } from "../../storage/fixture.ts";

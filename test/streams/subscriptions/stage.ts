@@ -2,10 +2,9 @@ import { expect, vi } from "vitest";
 import { decodeRecords, encodeRecords } from "../../../src/log/records.ts";
 import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
-import { Documents } from "../../../src/streams/subscriptions/documents.ts";
 import type { Operation, OperationReply } from "../../../src/streams/subscriptions/operation.ts";
 import type { Subscription } from "../../../src/streams/subscriptions/state.ts";
-import { Store } from "../../../src/streams/subscriptions/store.ts";
+import { Documents, Store } from "../../../src/streams/subscriptions/store.ts";
 import { Subscriptions } from "../../../src/streams/subscriptions/subscriptions.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 

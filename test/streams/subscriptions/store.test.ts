@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import { LOG_NAME_LENGTH_MAX } from "../../../src/log/limits.ts";
 import { LINKS_MAX, subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
-import { Documents } from "../../../src/streams/subscriptions/documents.ts";
-import { Store } from "../../../src/streams/subscriptions/store.ts";
+import { Documents, Store } from "../../../src/streams/subscriptions/store.ts";
 import { subscriptionOf } from "./fixture.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 

@@ -1,10 +1,17 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatOffset } from "../../../src/streams/headers.ts";
-import { delivered, failed, finished } from "../../../src/streams/subscriptions/delivering.ts";
 import { isPending } from "../../../src/streams/subscriptions/links.ts";
 import type { Subscription, WakeRef } from "../../../src/streams/subscriptions/state.ts";
-import { dueAt, expired, isHeldBack, looked } from "../../../src/streams/subscriptions/waking.ts";
+import {
+  delivered,
+  dueAt,
+  expired,
+  failed,
+  finished,
+  isHeldBack,
+  looked,
+} from "../../../src/streams/subscriptions/waking.ts";
 import { acked, claimed, released } from "../../../src/streams/subscriptions/working.ts";
 import { lookAt, pull, subscriptionOf, webhook } from "./fixture.ts";
 

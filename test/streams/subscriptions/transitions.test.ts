@@ -1,8 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { formatOffset } from "../../../src/streams/headers.ts";
-import { delivered, failed, finished } from "../../../src/streams/subscriptions/delivering.ts";
 import type { Subscription, SubscriptionConfiguration } from "../../../src/streams/subscriptions/state.ts";
-import { expired, looked } from "../../../src/streams/subscriptions/waking.ts";
+import { delivered, expired, failed, finished, looked } from "../../../src/streams/subscriptions/waking.ts";
 import { acked, claimed, released, type Transition } from "../../../src/streams/subscriptions/working.ts";
 import { lookAt, pull, refOf, subscriptionOf, TTL, webhook } from "./fixture.ts";
 

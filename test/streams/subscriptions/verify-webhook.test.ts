@@ -6,7 +6,7 @@ import {
   type SigningKey,
   signature,
   signingKeyOf,
-} from "../../../src/streams/subscriptions/keys.ts";
+} from "../../../src/streams/subscriptions/keyring.ts";
 
 const now = Date.parse("2026-05-01T12:00:00Z");
 const body = JSON.stringify({

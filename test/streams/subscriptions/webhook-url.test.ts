@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { webhookUrlFault } from "../../../src/streams/subscriptions/webhook-url.ts";
+import { webhookUrlFault } from "../../../src/streams/subscriptions/webhook.ts";
 
 test.each([
   "https://worker.example/hooks",

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { formatOffset } from "../../../src/streams/headers.ts";
-import { KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../../src/streams/subscriptions/key-rotation.ts";
+import { KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../../src/streams/subscriptions/keyring.ts";
 import type { OperationReply } from "../../../src/streams/subscriptions/operation.ts";
 import { done, type Notification, Receiver } from "./receiver.ts";
 import { STREAM_ROOT, Stage } from "./stage.ts";
