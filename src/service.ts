@@ -1,8 +1,8 @@
 import { RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
 import type { Appended, AppendOptions } from "./client/appending.ts";
+import type { LogRecord, RecordInput } from "./client/codec.ts";
 import type { Log } from "./client/log.ts";
 import type { Page, PageOptions } from "./client/reading.ts";
-import type { LogRecord, RecordInput } from "./client/record.ts";
 import type { Env } from "./http/env.ts";
 import { client, serveOwn } from "./own-client.ts";
 

@@ -1,4 +1,4 @@
-import type { OwnProblemName } from "../../src/client/problem.ts";
+import type { OwnProblemName } from "../../src/client/errors.ts";
 import { type RefusalCode, refusalStatus } from "../../src/streams/subscriptions/refusal.ts";
 import { table } from "./table.ts";
 

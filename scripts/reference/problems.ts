@@ -1,4 +1,4 @@
-import { leavesOpen } from "../../src/client/write-outcome.ts";
+import { leavesOpen } from "../../src/client/failure.ts";
 import {
   clusterProblems,
   isProblemName,

@@ -1,9 +1,8 @@
 import type { Command } from "commander";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { Connection } from "../client/connection.ts";
-import { isProblem } from "../client/errors.ts";
+import { isProblem, type Problem } from "../client/errors.ts";
 import type { Attempt } from "../client/options.ts";
-import type { Problem } from "../client/problem.ts";
 import { Timberline } from "../client/timberline.ts";
 import { healthOf, lacksMajority } from "../wording/health.ts";
 import { sentenceOf } from "./failure.ts";

@@ -1,6 +1,5 @@
 import { CommanderError } from "commander";
-import { isProblem, OutcomeUnknownError, TimberlineError } from "../client/errors.ts";
-import type { Problem } from "../client/problem.ts";
+import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../client/errors.ts";
 import { visible } from "../wording/visible.ts";
 import { describeError } from "./describe-error.ts";
 import { exitCodes } from "./exit-codes.ts";

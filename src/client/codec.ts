@@ -1,7 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { fromBase64, toBase64 } from "./base64.ts";
 import { isProblem, TimberlineError } from "./errors.ts";
-import type { LogRecord, RecordInput, WireRecord } from "./record.ts";
 
 /** Turns records into the JSON of the API, and back. With a schema it checks each value in both directions. */
 export class Codec<In, Out> {
@@ -98,4 +96,57 @@ function checked<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null):
   const which = seq === null ? "The value" : `Record ${seq}`;
   const detail = `${which} does not fit the schema: ${issues.map(({ message }) => message).join("; ")}`;
   throw new TimberlineError({ kind: "invalid-value", status: 0, detail, seq, issues });
+}
+
+/** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
+export interface LogRecord<Json = unknown> {
+  /** Its place in the log: counts from 0 without gaps. */
+  readonly seq: number;
+  /** The leader's clock when it was appended, ms since the epoch; never decreases within a log. */
+  readonly timestamp: number;
+  /** As they were appended; `{}` if there were none. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** The value; `undefined` if the record is a text or bytes. */
+  readonly json: Json;
+  /** The text, if the record is one. */
+  readonly data?: string;
+  /** The bytes, if the record is neither a JSON value nor a text. */
+  readonly bytes?: Uint8Array<ArrayBuffer>;
+}
+
+interface WithHeaders {
+  /** Up to 64 texts, which come back with the record. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A record to append: a JSON value, a text or bytes. A log with a schema takes only JSON values. */
+export type RecordInput<Json = unknown> = WithHeaders &
+  (
+    | { readonly json: Json }
+    | (unknown extends Json ? { readonly data: string } | { readonly bytes: Uint8Array } : never)
+  );
+
+/** A record as the API gives it. */
+export interface WireRecord {
+  readonly seq: number;
+  readonly timestamp: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly json?: unknown;
+  readonly data?: string;
+  readonly base64?: string;
+}
+
+/** Characters that one call may take as arguments in all runtimes. */
+const pieceLength = 8_192;
+
+/** Base64 (RFC 4648 §4). */
+export function toBase64(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += pieceLength)
+    text += String.fromCharCode(...bytes.subarray(at, at + pieceLength));
+  return btoa(text);
+}
+
+export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }

@@ -1,10 +1,15 @@
-import { type Answer, answerTo } from "./answer.ts";
-import { isProblem, OutcomeUnknownError } from "./errors.ts";
-import { type Failure, failureIn, unanswered, unread } from "./failure.ts";
+import { type CamelCased, camelCased, isProblem, OutcomeUnknownError, type Problem } from "./errors.ts";
+import {
+  type Answer,
+  answerTo,
+  type Failure,
+  failureIn,
+  isConclusive,
+  unanswered,
+  unread,
+} from "./failure.ts";
 import type { TimberlineOptions } from "./options.ts";
 import { backoffMs, pause, within } from "./pause.ts";
-import type { Problem } from "./problem.ts";
-import { isConclusive } from "./write-outcome.ts";
 
 /** How long an attempt waits for an answer to begin, ms: longer than the server tries to find a leader. */
 const attemptMs = 15_000;
@@ -188,4 +193,40 @@ export class Connection {
     });
     return result;
   }
+}
+
+interface Question extends Omit<Call, "body"> {
+  /** The body, in the names of the API. */
+  readonly json?: object | undefined;
+}
+
+/** The JSON of the answer, with its names in camel case. Throws as `Connection.request` does. */
+export async function ask<T>(connection: Connection, { json, headers, ...call }: Question): Promise<T> {
+  const body = json && {
+    headers: { ...headers, "Content-Type": "application/json" },
+    body: JSON.stringify(json),
+  };
+  return camelCased(
+    await connection.json<CamelCased<T>>({ ...(headers && { headers }), ...call, ...body }),
+  ) as T;
+}
+
+/** Items of one answer, at most. */
+const limit = 1_000;
+
+/** All items of a list, which the API gives in pages. `name` is the member that holds them. */
+export async function* listed<Item>(
+  connection: Connection,
+  name: string,
+  { query, ...call }: Call,
+): AsyncGenerator<Item, void, undefined> {
+  let cursor: string | undefined;
+  do {
+    const page = await ask<Readonly<Record<string, unknown>>>(connection, {
+      ...call,
+      query: { limit, ...query, cursor },
+    });
+    yield* page[name] as readonly Item[];
+    cursor = (page.cursor as string | null) ?? undefined;
+  } while (cursor !== undefined);
 }

@@ -1,5 +1,4 @@
-import { ask } from "./ask.ts";
-import type { Connection } from "./connection.ts";
+import { ask, type Connection } from "./connection.ts";
 import type { Signalled } from "./options.ts";
 
 /** A stored position in a log, which workers share. */

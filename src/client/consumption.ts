@@ -1,7 +1,10 @@
+import { advanced } from "../soft-invariant.ts";
+import { randomId } from "./appending.ts";
+import type { LogRecord } from "./codec.ts";
 import type { Consumer } from "./consumer.ts";
-import { type Duration, toMs } from "./duration.ts";
-import { Lease, takenOver } from "./lease.ts";
-import type { LogRecord } from "./record.ts";
+import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
+import { type Duration, toMs } from "./options.ts";
+import { backoffMs, pause, within } from "./pause.ts";
 
 /** A shorter lease could be over before its answer comes, ms. */
 const leaseMsMin = 1_000;
@@ -71,5 +74,157 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
       yield record;
       if (this.#options.commit !== "manual") lease.done();
     }
+  }
+}
+
+/** What is done is stored this often, ms, or after so many records. */
+const saveMs = 1_000;
+const unsavedMax = 1_000;
+
+/** How long the end of the work may wait for an answer, ms. */
+const endMs = 5_000;
+
+/** Why a lease has ended if there was no fault. */
+const takenOver = new Error("Another worker has taken the lease.");
+
+/**
+ * A worker's lease on a consumer, and how far its work is. Every write names the version that the last one made. So none
+ * takes effect after a write of another worker, however late it arrives.
+ */
+class Lease {
+  /** Aborted when the work must stop: with the reason of the worker's own signal, with `takenOver`, or with a problem. */
+  readonly signal: AbortSignal;
+  readonly #consumer: Consumer;
+  readonly #ms: number;
+  readonly #holder = randomId();
+  readonly #ended = new AbortController();
+  #timer: ReturnType<typeof setInterval> | undefined;
+  #version = 0;
+  /**
+   * When it is over unless it is prolonged, by a clock that goes on while the machine sleeps. The server counts from the
+   * arrival of the request, so there it is over later.
+   */
+  #until = 0;
+  /** One after the record at hand. */
+  #next = 0;
+  /** All records before this one are done. Not known until the lease is taken. */
+  #position: number | undefined;
+  #saved = 0;
+  #saving: Promise<void> | null = null;
+
+  constructor(consumer: Consumer, ms: number, signal?: AbortSignal) {
+    const { signal: ended } = this.#ended;
+    this.signal = signal === undefined ? ended : AbortSignal.any([signal, ended]);
+    this.#consumer = consumer;
+    this.#ms = ms;
+  }
+
+  /**
+   * Waits until no other worker has it, and takes it. Returns the first record that is not done. Throws if there is no answer,
+   * unless the consumer has answered before, as `isKnown` says.
+   */
+  async take(isKnown: boolean): Promise<number> {
+    for (let mayWait = isKnown; ; mayWait = true) {
+      try {
+        const position = await this.#write(this.#ms, this.signal);
+        this.#next = this.#position = this.#saved = position;
+        this.#timer = setInterval(() => this.#keep(), Math.min(saveMs, this.#ms / 6));
+        return position;
+      } catch (error) {
+        // It may be taken all the same, and is then given back at the end.
+        if (this.signal.aborted || !isRefusal(error)) this.#until = Date.now() + this.#ms;
+        this.signal.throwIfAborted();
+        const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
+        if (isProblem(refusal, "version-mismatch")) this.#version = refusal.problem.version;
+        else if (isProblem(refusal, "lease-held") || (mayWait && !isRefusal(refusal)))
+          await pause((this.#ms / 10) * (0.5 + Math.random()), this.signal);
+        else throw error;
+      }
+    }
+  }
+
+  /** The worker gets this record. Waits until it is certain that the lease is in force. Throws why it is not. */
+  async hand(seq: number): Promise<void> {
+    while (Date.now() >= this.#until) await within(this.#save(this.#ms), this.signal);
+    this.signal.throwIfAborted();
+    this.#next = seq + 1;
+  }
+
+  /** The record at hand is done, and all before it. */
+  done(): void {
+    this.#position = advanced(this.#position ?? 0, this.#next, "the position of a consumer");
+    if (this.#unsaved >= unsavedMax) void this.#save(this.#ms);
+  }
+
+  /** As `done`, and waits until that is stored. False: another worker has taken over. Throws why else the work has ended. */
+  async commit(): Promise<boolean> {
+    this.done();
+    try {
+      while (this.#unsaved > 0) await within(this.#save(this.#ms), this.signal);
+      return true;
+    } catch (error) {
+      if (error === takenOver) return false;
+      throw error;
+    }
+  }
+
+  /** Stores what is done, and gives the lease back, unless it has ended. */
+  async end(): Promise<void> {
+    clearInterval(this.#timer ?? 0);
+    const leftMs = Math.min(this.#until - Date.now(), endMs);
+    const timer = setTimeout(() => this.#ended.abort(takenOver), Math.max(leftMs, 0));
+    while (this.#saving !== null) await this.#saving;
+    if (leftMs > 0) await this.#save(0);
+    clearTimeout(timer);
+    this.#ended.abort(takenOver);
+  }
+
+  get #unsaved(): number {
+    return (this.#position ?? 0) - this.#saved;
+  }
+
+  #keep(): void {
+    if (this.#unsaved > 0 || Date.now() > this.#until - (this.#ms * 2) / 3) void this.#save(this.#ms);
+  }
+
+  /** Never rejects. `ms`: from now on the lease is in force for this long. */
+  #save(ms: number): Promise<void> {
+    this.#saving ??= this.#store(ms).finally(() => {
+      this.#saving = null;
+    });
+    return this.#saving;
+  }
+
+  /** Writes until it is known that the position is stored, or that the lease has ended. */
+  async #store(ms: number): Promise<void> {
+    const { signal } = this.#ended;
+    for (let attempt = 1; !signal.aborted; attempt += 1) {
+      try {
+        if (attempt > 1) await this.#look(signal);
+        this.#saved = await this.#write(ms, signal);
+        return;
+      } catch (error) {
+        if (isProblem(error, "lease-held")) this.#ended.abort(takenOver);
+        else if (isRefusal(error) && !isProblem(error, "version-mismatch")) this.#ended.abort(error);
+        await pause(backoffMs(attempt), signal).catch(() => {});
+      }
+    }
+  }
+
+  /** Finds out whether an earlier write has taken effect, or another worker has come in between. */
+  async #look(signal: AbortSignal): Promise<void> {
+    const { version, lease } = await this.#consumer.get({ signal });
+    if (lease?.holder !== this.#holder) this.#ended.abort(takenOver);
+    this.#version = version;
+  }
+
+  /** Returns the stored position. */
+  async #write(ms: number, signal: AbortSignal): Promise<number> {
+    const sentAt = Date.now();
+    const change = { position: this.#position, lease: { holder: this.#holder, ttl_ms: ms } };
+    const { version, position } = await this.#consumer.write(change, this.#version, { signal });
+    this.#version = version;
+    this.#until = sentAt + ms;
+    return position;
   }
 }

@@ -1,7 +1,5 @@
-import type { Answer } from "./answer.ts";
-import { problemIn, refusalIn, TimberlineError } from "./errors.ts";
-import type { Problem } from "./problem.ts";
-import { leavesOpen } from "./write-outcome.ts";
+import { type Problem, problemIn, refusalIn, TimberlineError } from "./errors.ts";
+import { whenAborted, within } from "./pause.ts";
 
 /** An attempt without success: nothing happened, and will not; nothing happened yet; or it may have happened. */
 export interface Failure {
@@ -99,3 +97,87 @@ function wasNotSent(error: unknown): boolean {
   const isEarly = early.test(code) || syscall === "connect" || syscall === "getaddrinfo";
   return isEarly || (cause !== undefined && wasNotSent(cause));
 }
+
+/** An answer that has arrived as a whole. */
+export interface Answer {
+  readonly ok: boolean;
+  readonly status: number;
+  readonly headers: Headers;
+  readonly text: string;
+}
+
+/** The body of an answer may pause for so long, ms. */
+const silenceMs = 15_000;
+
+/**
+ * Takes the answer to a request, however slowly it comes. It must begin within `patienceMs`. Rejects if there is none, and
+ * with the signal's reason.
+ */
+export async function answerTo(
+  send: (signal: AbortSignal) => Promise<Response>,
+  patienceMs: number,
+  signal?: AbortSignal,
+): Promise<Answer> {
+  const late = new AbortController();
+  const giveUp = (): void => late.abort(new Error("no answer in time"));
+  const release = signal && whenAborted(signal, () => late.abort(signal.reason));
+  let timer = setTimeout(giveUp, patienceMs);
+  try {
+    const { ok, status, headers, body } = await send(late.signal);
+    let text = "";
+    for await (const piece of piecesOf(body, late.signal)) {
+      text += piece;
+      clearTimeout(timer);
+      timer = setTimeout(giveUp, silenceMs);
+    }
+    return { ok, status, headers, text };
+  } finally {
+    clearTimeout(timer);
+    release?.();
+  }
+}
+
+/** The text of a body, in pieces as they come. Rejects when the signal is aborted, also if a `fetch` of one's own ignores that. */
+export async function* piecesOf(
+  body: Response["body"],
+  signal: AbortSignal,
+): AsyncGenerator<string, void, undefined> {
+  const utf8 = new TextDecoder();
+  const reader = body?.getReader();
+  const read = async () => reader && within(reader.read(), signal);
+  try {
+    for (let chunk = await read(); chunk?.value !== undefined; chunk = await read())
+      yield utf8.decode(chunk.value, { stream: true });
+  } finally {
+    reader?.cancel().catch(() => undefined);
+  }
+}
+
+/** Whether this answer to a write leaves open if it happened. */
+export function leavesOpen({ kind }: Pick<Problem, "kind">): boolean {
+  return kind === "outcome-unknown" || kind === "internal";
+}
+
+/**
+ * Whether a refusal also says what became of earlier attempts that got none. A stored batch of the producer would have been
+ * recognized, and a log only grows, so these can't be stored later.
+ */
+export function isConclusive(error: unknown): boolean {
+  if (!(error instanceof TimberlineError)) return false;
+  const { problem } = error;
+  if (problem.kind === "sequence-mismatch") return problem.tail > problem.expectedSeq;
+  return problem.kind === "log-closed" || problem.kind === "batch-trimmed" || isUnfit(problem);
+}
+
+/** Whether the records are at fault: no attempt to append them succeeds. */
+export function isUnfit({ kind }: Problem): boolean {
+  return unfit.has(kind);
+}
+
+const unfit: ReadonlySet<string> = new Set<Problem["kind"]>([
+  "invalid-body",
+  "record-too-large",
+  "batch-too-large",
+  "body-too-large",
+  "content-type-mismatch",
+]);

@@ -3,13 +3,15 @@
  * @module timberline/client
  */
 export type { Appended, AppendOptions } from "./appending.ts";
-export type { Place } from "./batch.ts";
+export type { Place } from "./backlog.ts";
 export type {
   Cluster,
   Leadership,
+  Limits,
   MembersChange,
   MembersChanged,
   Recovered,
+  Tenant,
 } from "./cluster.ts";
 export type {
   AccountLimit,
@@ -19,28 +21,25 @@ export type {
   ClusterStatus,
   Region,
 } from "./cluster-status.ts";
+export type { LogRecord, RecordInput } from "./codec.ts";
 export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
-export type { Duration } from "./duration.ts";
+export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
-export type { Forked, ForkOptions } from "./forking.ts";
-export type { Log, LogChanged } from "./log.ts";
+export type { Forked, ForkOptions, Log, LogChanged } from "./log.ts";
 export type { LogCreated, LogDescription, LogSettings, Retention } from "./log-description.ts";
-export type { Attempt, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
-export type { Problem, ProblemKind } from "./problem.ts";
+export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";
-export type { Page, PageOptions, Position, ReadOptions } from "./reading.ts";
-export type { LogRecord, RecordInput } from "./record.ts";
-export type { Records } from "./records.ts";
+export type { Page, PageOptions, Position, ReadOptions, Records } from "./reading.ts";
 export type {
   Subscription,
   SubscriptionListed,
   SubscriptionSettings,
   SubscriptionState,
+  Wake,
+  WokenLog,
 } from "./subscription.ts";
 export type { TailOptions } from "./tailing.ts";
-export type { Limits, Tenant } from "./tenant.ts";
 export type { LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
 export { Timberline } from "./timberline.ts";
 export { verifyWebhook, type WebhookOptions } from "./verify-webhook.ts";
-export type { Wake, WokenLog } from "./wake.ts";

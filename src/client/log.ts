@@ -1,12 +1,14 @@
-import { type Appended, type AppendOptions, appendBatch } from "./appending.ts";
-import { ask } from "./ask.ts";
-import { type Codec, decodedPages } from "./codec.ts";
-import type { Connection, History } from "./connection.ts";
+import {
+  type Appended,
+  type AppendOptions,
+  appendBatch,
+  type Lanes,
+  type ProducerBatch,
+} from "./appending.ts";
+import { type Codec, decodedPages, type RecordInput, type WireRecord } from "./codec.ts";
+import { ask, type Connection, type History, listed } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
-import { type Forked, type ForkOptions, forkLog } from "./forking.ts";
-import type { Lanes, ProducerBatch } from "./lanes.ts";
-import { listed } from "./listed.ts";
 import type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
 import type { Signalled } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
@@ -15,11 +17,11 @@ import {
   type Page,
   type PageOptions,
   type ReadOptions,
+  Records,
   readPage,
   readRecords,
 } from "./reading.ts";
-import type { RecordInput, WireRecord } from "./record.ts";
-import { Records } from "./records.ts";
+import { offsetOf, seqOf } from "./subscription.ts";
 import { Tail, type TailOptions } from "./tailing.ts";
 
 /** The state of a log after a change. */
@@ -195,4 +197,44 @@ export class Log<In = unknown, Out = In> {
     const path = `logs/${encodeURIComponent(this.name)}`;
     return below === undefined ? path : `${path}/${below}`;
   }
+}
+
+/** Which records a fork begins with. */
+export interface ForkOptions {
+  /** The fork has the records before this sequence number; without it, all that there are. */
+  readonly until?: number;
+  /** Aborts the request. The fork may be made all the same. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The answer to a fork. */
+export interface Forked {
+  /** False if this fork existed already. */
+  readonly created: boolean;
+  /** Its next sequence number. */
+  readonly tail: number;
+}
+
+/** Makes the log `name` as a fork of `source`, by the Durable Streams protocol (§4.2). */
+function forkLog(
+  connection: Connection,
+  source: string,
+  name: string,
+  { until, signal }: ForkOptions,
+): Promise<Forked> {
+  const pathOf = (log: string): string => `stream/${encodeURIComponent(log)}`;
+  const call = {
+    method: "PUT",
+    path: pathOf(name),
+    headers: {
+      "Stream-Forked-From": new URL(connection.url(pathOf(source))).pathname,
+      ...(until === undefined ? {} : { "Stream-Fork-Offset": offsetOf(until) }),
+    },
+    signal,
+    isRepeatable: true,
+  };
+  return connection.request(call, ({ status, headers }) => ({
+    created: status === 201,
+    tail: seqOf(headers.get("Stream-Next-Offset") ?? ""),
+  }));
 }

@@ -1,10 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import { Backlog, type Gathering } from "./backlog.ts";
-import type { Place } from "./batch.ts";
-import type { Encoder } from "./codec.ts";
+import { Backlog, type Gathering, type Identity, Numbering, type Place } from "./backlog.ts";
+import type { Encoder, RecordInput } from "./codec.ts";
 import { Delivery, type LogHome } from "./delivery.ts";
-import { type Identity, Numbering } from "./numbering.ts";
-import type { RecordInput } from "./record.ts";
 
 /** Who a producer is, and how it gathers records into batches. */
 export interface ProducerOptions extends Identity, Gathering {

@@ -1,4 +1,4 @@
-import { toBase64 } from "./base64.ts";
+import { toBase64 } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 

@@ -1,8 +1,10 @@
 import { advanced } from "../soft-invariant.ts";
-import type { Connection } from "./connection.ts";
+import type { WireRecord } from "./codec.ts";
+import type { Connection, Query } from "./connection.ts";
 import { isRefusal, TimberlineError } from "./errors.ts";
-import { followEvents } from "./event-tail.ts";
-import { backoffMs, pause } from "./pause.ts";
+import { piecesOf } from "./failure.ts";
+import type { TimberlineOptions } from "./options.ts";
+import { backoffMs, pause, whenAborted } from "./pause.ts";
 import {
   consistencyQuery,
   type PageOptions,
@@ -11,9 +13,103 @@ import {
   type WirePage,
   wirePage,
 } from "./reading.ts";
-import type { WireRecord } from "./record.ts";
-import { followSocket } from "./socket-tail.ts";
-import { type Way, Ways } from "./ways.ts";
+import { Socket, webSocketOf } from "./socket.ts";
+
+/** What a connection that follows a log brings: records, maybe none, or the end of the log. */
+type News = readonly WireRecord[] | "closed" | "deleted";
+
+/**
+ * Follows a log over one connection. The first news is that it stands. It finishes when the connection is lost, for whatever
+ * reason, and never throws for that: a request for the next page then tells the reason.
+ */
+type Live = AsyncGenerator<News, void, undefined>;
+
+/** Whether a tail's last message, or event, says how the log itself ended. The other ends are those of a connection. */
+function isLogEnd(kind: string): kind is "closed" | "deleted" {
+  return kind === "closed" || kind === "deleted";
+}
+
+/** How much the server may send before the reader has taken it, in bytes. */
+const windowBytes = 524_288;
+
+interface Message {
+  readonly kind: string;
+  /** Of `tailing`: the credit at the beginning. */
+  readonly credit?: number;
+  readonly records?: readonly WireRecord[];
+  /** Of `records`: the credit that they used. */
+  readonly bytes?: number;
+}
+
+/** Follows a log over a WebSocket (docs/reference/sessions.md). Credit goes back as the reader takes pages. */
+async function* followSocket(connection: Connection, path: string, query: Query, signal: AbortSignal): Live {
+  let socket: Socket<Message> | undefined;
+  /** Credit to give, bytes. */
+  let due = 0;
+  try {
+    socket = await Socket.to<Message>(connection, path, query, signal);
+    for (let message = await socket.next(); message !== null; message = await socket.next()) {
+      const { kind, credit, records = [], bytes = 0 } = message;
+      if (isLogEnd(kind)) yield kind;
+      if (kind !== "tailing" && kind !== "records") return;
+      yield records;
+      due += credit === undefined ? bytes : windowBytes - credit;
+      if (due < windowBytes / 4) continue;
+      socket.send(`{"kind":"credit","tail":0,"bytes":${due}}`);
+      due = 0;
+    }
+  } catch {
+    // No token was given, or the connection is not allowed here.
+  } finally {
+    socket?.close();
+  }
+}
+
+/** How often a server without news sends a sign of life, ms; at most twice as long. */
+const beatMs = 10_000;
+/** A stream that is silent for longer is lost, or a proxy holds it back. */
+const silenceMs = 25_000;
+
+/** Follows a log by server-sent events (HTML Standard §9.2). The reader's pace is that of the stream. */
+async function* followEvents(connection: Connection, path: string, query: Query, signal: AbortSignal): Live {
+  const lost = new AbortController();
+  const lose = (): void => lost.abort();
+  const release = whenAborted(signal, lose);
+  const call = { path, query: { ...query, wait: beatMs }, headers: { Accept: "text/event-stream" } };
+  // The server says something at once.
+  let timer = setTimeout(lose, beatMs);
+  try {
+    const request = connection.requestOf(call, await connection.token(lost.signal));
+    const { ok, body } = await connection.send(call, request, lost.signal);
+    let rest = "";
+    for await (const piece of piecesOf(ok ? body : null, lost.signal)) {
+      clearTimeout(timer);
+      const text = rest + piece;
+      // Only whole events: the rest is lost with the connection, and comes again.
+      const end = text.lastIndexOf("\n\n") + 1;
+      rest = text.slice(end);
+      yield* newsOf(text.slice(0, end));
+      timer = setTimeout(lose, silenceMs);
+    }
+  } catch {
+    // The connection is lost.
+  } finally {
+    clearTimeout(timer);
+    release();
+    lose();
+  }
+}
+
+/** Each event has a name, and its data in one line. */
+function newsOf(events: string): readonly News[] {
+  const records: WireRecord[] = [];
+  let name = "";
+  for (const line of events.split("\n")) {
+    if (line.startsWith("event: ")) name = line.slice(7);
+    else if (line.startsWith("data: ") && name === "record") records.push(JSON.parse(line.slice(6)));
+  }
+  return isLogEnd(name) ? [records, name] : [records];
+}
 
 /** Where a tail begins, and by which connection. */
 export interface TailOptions extends Pick<ReadOptions, "consistency" | "signal"> {
@@ -131,4 +227,36 @@ export class Tail {
 
 function deletedError(): TimberlineError {
   return new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
+}
+
+/** How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long polls). */
+type Way = "websocket" | "events" | "poll";
+
+/** After this long a better way is tried again, ms: the network may be another one. */
+const retryMs = 600_000;
+
+/** The ways that are left to one tail, best first. A proxy may refuse WebSockets, or hold back event streams. */
+class Ways {
+  readonly #all: readonly Way[];
+  #at = 0;
+  #leftAt = 0;
+
+  /** `forced`: the only one. Throws `TypeError` if this runtime does not have it. */
+  constructor(options: TimberlineOptions, forced?: Way) {
+    const hasSocket = webSocketOf(options) !== null;
+    if (forced === "websocket" && !hasSocket) throw new TypeError("There is no WebSocket here.");
+    const all: readonly Way[] = hasSocket ? ["websocket", "events", "poll"] : ["events", "poll"];
+    this.#all = forced === undefined ? all : [forced];
+  }
+
+  get best(): Way {
+    if (performance.now() - this.#leftAt > retryMs) this.#at = 0;
+    return this.#all[this.#at] ?? "poll";
+  }
+
+  /** The best way did not work, but requests do. */
+  leave(): void {
+    this.#at = Math.min(this.#at + 1, this.#all.length - 1);
+    this.#leftAt = performance.now();
+  }
 }

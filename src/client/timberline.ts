@@ -1,15 +1,12 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { ask } from "./ask.ts";
+import { Lanes } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
 import type { ClusterDescription } from "./cluster-status.ts";
-import { Codec } from "./codec.ts";
-import { Connection, type Query } from "./connection.ts";
-import { keptToken } from "./kept-token.ts";
-import { Lanes } from "./lanes.ts";
-import { listed } from "./listed.ts";
+import { Codec, fromBase64 } from "./codec.ts";
+import { ask, Connection, listed, type Query } from "./connection.ts";
 import { Log } from "./log.ts";
 import type { LogDescription } from "./log-description.ts";
-import type { Signalled, TimberlineOptions } from "./options.ts";
+import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 import { consistencyQuery, type ReadOptions } from "./reading.ts";
 import { listSubscriptions, Subscription, type SubscriptionListed } from "./subscription.ts";
 
@@ -140,5 +137,34 @@ export class Timberline {
     const [oldest] = this.#lanes.keys();
     if (this.#lanes.size > lanesMax && oldest !== undefined) this.#lanes.delete(oldest);
     return lanes;
+  }
+}
+
+/** A token that expires sooner is replaced before it is used, ms: the request takes time, and clocks differ. */
+const spareMs = 10_000;
+
+/** The same source of tokens, but a function is called only if its last token was refused, or expires soon. */
+function keptToken(source: TokenSource | undefined): TokenSource | undefined {
+  if (typeof source !== "function") return source;
+  let last: Promise<string> | null = null;
+  return async (refused) => {
+    const seen = last;
+    const token = await seen?.catch(() => undefined);
+    if (token !== undefined && token !== refused && expiryOf(token) > Date.now() + spareMs) return token;
+    // Requests at the same time share one call.
+    if (last === null || last === seen) last = Promise.resolve(refused).then(source);
+    return last;
+  };
+}
+
+/** When a signed token expires, ms since the epoch. Any other token is good until it is refused. */
+function expiryOf(token: string): number {
+  try {
+    const [, claims = ""] = token.split(".");
+    const bytes = fromBase64(claims.replaceAll("-", "+").replaceAll("_", "/"));
+    const { exp } = JSON.parse(new TextDecoder().decode(bytes)) as { readonly exp?: number };
+    return exp === undefined ? Number.POSITIVE_INFINITY : exp * 1_000;
+  } catch {
+    return Number.POSITIVE_INFINITY;
   }
 }

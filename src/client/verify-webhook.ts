@@ -1,9 +1,8 @@
-import { fromBase64 } from "./base64.ts";
-import { camelCased } from "./camel-case.ts";
+import { fromBase64 } from "./codec.ts";
 import { Connection } from "./connection.ts";
-import { TimberlineError } from "./errors.ts";
+import { camelCased, TimberlineError } from "./errors.ts";
 import type { TimberlineOptions } from "./options.ts";
-import { Wake, type WakeReport } from "./wake.ts";
+import { Wake, type WakeReport } from "./subscription.ts";
 
 /** How old a call may be, ms, and how far the clocks may differ. */
 const ageMaxMs = 300_000;

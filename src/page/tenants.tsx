@@ -1,6 +1,5 @@
 import { useState } from "preact/hooks";
-import type { Cluster } from "../client/cluster.ts";
-import type { Limits, Tenant } from "../client/tenant.ts";
+import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
 import { tenantColumns, tenantName } from "../wording/tenants.ts";
 import { type Change, ChangeButton } from "./dialog.tsx";
 import { Failure } from "./failure.tsx";

@@ -1,7 +1,7 @@
 import type { JWTPayload } from "jose";
 import { decodeJwt } from "jose/jwt/decode";
-import { camelCased } from "../client/camel-case.ts";
-import type { Limits } from "../client/tenant.ts";
+import type { Limits } from "../client/cluster.ts";
+import { camelCased } from "../client/errors.ts";
 import { time } from "./numbers.ts";
 import { limitsText } from "./tenants.ts";
 

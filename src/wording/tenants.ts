@@ -1,4 +1,4 @@
-import type { Limits, Tenant } from "../client/tenant.ts";
+import type { Limits, Tenant } from "../client/cluster.ts";
 import { count, size, span } from "./numbers.ts";
 
 const number = (value: number): string => value.toLocaleString("en");

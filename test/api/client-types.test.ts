@@ -10,7 +10,6 @@ import type { consumerOutput } from "../../src/api/consumers.ts";
 import type { changedOutput } from "../../src/api/logs/change.ts";
 import type { createdOutput, logOutput } from "../../src/api/logs/schemas.ts";
 import type { Appended } from "../../src/client/appending.ts";
-import type { CamelCased } from "../../src/client/camel-case.ts";
 import type { Leadership, MembersChanged, Recovered } from "../../src/client/cluster.ts";
 import type {
   ClusterConfiguration,
@@ -19,12 +18,10 @@ import type {
   Region,
 } from "../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../src/client/consumer.ts";
-import { problemIn } from "../../src/client/errors.ts";
+import { type CamelCased, type Problem, problemIn } from "../../src/client/errors.ts";
 import type { LogChanged } from "../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../src/client/log-description.ts";
-import type { Problem } from "../../src/client/problem.ts";
-import type { SubscriptionReport } from "../../src/client/subscription.ts";
-import type { WakeReport } from "../../src/client/wake.ts";
+import type { SubscriptionReport, WakeReport } from "../../src/client/subscription.ts";
 import { problemBody } from "../../src/http/problem.ts";
 import type { appendOutput } from "../../src/http/records-out/schemas.ts";
 import type { Refusal } from "../../src/log/outcome.ts";

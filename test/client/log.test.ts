@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
+import type { LogRecord } from "../../src/client/codec.ts";
 import { isProblem } from "../../src/client/errors.ts";
-import type { LogRecord } from "../../src/client/record.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import type { RecordInput } from "../../src/client/codec.ts";
 import { OutcomeUnknownError } from "../../src/client/errors.ts";
 import type { Producer } from "../../src/client/producer.ts";
-import type { RecordInput } from "../../src/client/record.ts";
 import { inTime } from "./in-time.ts";
 import { type Luck, UnluckyServer } from "./unlucky-server.ts";
 

@@ -2,9 +2,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import type { WokenLog } from "../../src/client/subscription.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 import { verifyWebhook } from "../../src/client/verify-webhook.ts";
-import type { WokenLog } from "../../src/client/wake.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
 const cluster = useCluster();

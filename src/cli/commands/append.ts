@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
+import { randomId } from "../../client/appending.ts";
 import { OutcomeUnknownError } from "../../client/errors.ts";
-import { randomId } from "../../client/random-id.ts";
 import { connect } from "../connect.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { Failure } from "../failure.ts";

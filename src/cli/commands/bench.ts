@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
+import { randomId } from "../../client/appending.ts";
 import type { Log } from "../../client/log.ts";
-import { randomId } from "../../client/random-id.ts";
 import { exactSpan } from "../../wording/numbers.ts";
 import { connect } from "../connect.ts";
 import { exitCodes } from "../exit-codes.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Limits, Tenant } from "../../client/tenant.ts";
+import type { Limits, Tenant } from "../../client/cluster.ts";
 import { limitsText, tenantColumns, tenantName } from "../../wording/tenants.ts";
 import { connect } from "../connect.ts";
 import { exitCodes } from "../exit-codes.ts";

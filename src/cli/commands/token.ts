@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
 import { SignJWT } from "jose/jwt/sign";
-import { limitsJson } from "../../client/tenant.ts";
+import { limitsJson } from "../../client/cluster.ts";
 import { permissionsText, signedPermissions } from "../../wording/permissions.ts";
 import { Failure } from "../failure.ts";
 import type { GlobalOptions } from "../global-options.ts";

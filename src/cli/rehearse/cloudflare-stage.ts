@@ -1,7 +1,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { randomId } from "../../client/appending.ts";
 import { backoffMs, pause, within } from "../../client/pause.ts";
-import { randomId } from "../../client/random-id.ts";
 import { bearer } from "../../local/requests.ts";
 import { compatibilityDate } from "../../local/worker-config.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";

@@ -1,5 +1,5 @@
+import type { LogRecord } from "../../client/codec.ts";
 import { pause } from "../../client/pause.ts";
-import type { LogRecord } from "../../client/record.ts";
 import { recordBytes } from "../../rehearsal/protocol.ts";
 import { count, rounded, span } from "../../wording/numbers.ts";
 import { workOf } from "../cost/model.ts";

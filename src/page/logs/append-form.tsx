@@ -1,8 +1,8 @@
 import type { TargetedSubmitEvent } from "preact";
 import { useState } from "preact/hooks";
 import type { AppendOptions } from "../../client/appending.ts";
+import type { RecordInput } from "../../client/codec.ts";
 import type { Log } from "../../client/log.ts";
-import type { RecordInput } from "../../client/record.ts";
 import { useClusterNow } from "../cluster-now.tsx";
 import { Failure } from "../failure.tsx";
 

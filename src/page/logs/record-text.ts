@@ -1,4 +1,4 @@
-import type { LogRecord } from "../../client/record.ts";
+import type { LogRecord } from "../../client/codec.ts";
 import { size } from "../../wording/numbers.ts";
 import { visibleLines } from "../../wording/visible.ts";
 

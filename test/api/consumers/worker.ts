@@ -1,9 +1,9 @@
 import { vi } from "vitest";
+import type { LogRecord } from "../../../src/client/codec.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { Consumer } from "../../../src/client/consumer.ts";
 import { type ConsumeOptions, Consumption } from "../../../src/client/consumption.ts";
 import { within } from "../../../src/client/pause.ts";
-import type { LogRecord } from "../../../src/client/record.ts";
 import type { Harness } from "../harness.ts";
 
 /** What becomes of a request: it arrives and its answer is lost; it is lost; or it arrives when the test says so. */
