@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { startCluster } from "../src/local/cluster.ts";
-import { currentLeader, moveLeadership } from "../src/local/leadership.ts";
+import { currentLeader, moveLeadership } from "../src/local/requests.ts";
 import { dashboardPanels } from "./monitoring/dashboard.ts";
 import { startPrometheus } from "./monitoring/prometheus.ts";
 import { Victim } from "./monitoring/victim.ts";

@@ -10,8 +10,7 @@ import { shown } from "../src/cli/files/output-formats.ts";
 import { Connection } from "../src/client/connection.ts";
 import { readLines } from "../src/client/reading.ts";
 import { withCluster } from "../src/local/cluster.ts";
-import { crashLeader, type Leadership } from "../src/local/leadership.ts";
-import { untilServed } from "../src/local/requests.ts";
+import { crashLeader, type Leadership, untilServed } from "../src/local/requests.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";
 
 const LINES = 100_000;

@@ -7,9 +7,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster } from "./local/cluster.ts";
-import { crashNode, currentLeader, moveLeadership } from "./local/leadership.ts";
-import { bearer } from "./local/requests.ts";
-import { variableNames } from "./local/worker-config.ts";
+import { variableNames } from "./local/manifest.ts";
+import { bearer, crashNode, currentLeader, moveLeadership } from "./local/requests.ts";
 
 /** What a cluster for tests is like. */
 export interface StartOptions {

@@ -2,10 +2,9 @@ import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { optionsFrom } from "../node/options.ts";
 import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
-import { storageShare } from "./disk.ts";
+import { compatibilityDate } from "./manifest.ts";
 import { bearer } from "./requests.ts";
-import { type Runtime, type RuntimeOptions, startRuntime } from "./runtime.ts";
-import { compatibilityDate } from "./worker-config.ts";
+import { type Runtime, type RuntimeOptions, startRuntime, storageShare } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
 
 const REGIONS = ["wnam", "enam", "weur", "eeur", "apac"];

@@ -1,4 +1,5 @@
 import { setTimeout } from "node:timers/promises";
+import { type Conditions, controlPath, type Usage } from "../strict/rules.ts";
 
 /** The server tries for less than this to find a leader. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
@@ -43,5 +44,91 @@ async function attempt(url: URL, init: RequestInit): Promise<{ status: number; t
     return { status: response.status, text: await response.text() };
   } catch (error) {
     return { status: 0, text: String(error) };
+  }
+}
+
+const POLL_MS = 20;
+const LEADER_PATIENCE_MS = 30_000;
+
+type Headers = Readonly<Record<string, string>>;
+
+export interface Leadership {
+  readonly leader: number;
+  readonly term: number;
+}
+
+/** Waits for a leader, and returns it. Throws if that takes too long. */
+export async function currentLeader(url: string, headers: Headers = {}): Promise<Leadership> {
+  const deadline = performance.now() + LEADER_PATIENCE_MS;
+  while (performance.now() < deadline) {
+    const status = new URL("/v1/clusters/main", url);
+    const { leader, term } = await untilServed<{ leader: number | null; term: number }>(status, { headers });
+    if (leader !== null) return { leader, term };
+    await setTimeout(POLL_MS);
+  }
+  throw new Error(`The cluster had no leader for ${LEADER_PATIENCE_MS} ms`);
+}
+
+/** Crashes a node of a local cluster: it loses its memory, and its requests are cut off. */
+export function crashNode(url: string, node: number, headers: Headers = {}): Promise<void> {
+  return untilServed(new URL(`/v1/local/nodes/${node}/abort`, url), { method: "POST", headers });
+}
+
+/** Crashes the leader of a local cluster. Returns which node it was. */
+export async function crashLeader(url: string, headers: Headers = {}): Promise<Leadership> {
+  const leadership = await currentLeader(url, headers);
+  await crashNode(url, leadership.leader, headers);
+  return leadership;
+}
+
+/** Hands leadership to a node. Resolves once it leads. */
+export async function moveLeadership(url: string, node: number, headers: Headers = {}): Promise<void> {
+  await untilServed(new URL("/v1/clusters/main/leader", url), {
+    method: "POST",
+    headers: { ...headers, "Content-Type": "application/json" },
+    body: JSON.stringify({ node }),
+  });
+}
+
+/** Controls the strict runtime under a local cluster. Its calls are not billed, and wake no object. */
+export class Platform {
+  readonly #url: string;
+  readonly #token: string | undefined;
+
+  /** `token`: the admin token, if the cluster has one. */
+  constructor(url: string, token?: string) {
+    this.#url = url;
+    this.#token = token;
+  }
+
+  usage(): Promise<Usage> {
+    return this.#ask("GET", "usage", null);
+  }
+
+  /** Sets all of the usage to 0, which renews the budgets. */
+  async beginDay(): Promise<void> {
+    await this.#ask("DELETE", "usage", null);
+  }
+
+  /** Replaces all conditions. */
+  async set(conditions: Conditions): Promise<void> {
+    await this.#ask("PUT", "conditions", JSON.stringify(conditions));
+  }
+
+  /** Resets the objects as new code does: one after the other, in the order of their first start. */
+  async update(apartMs: number): Promise<void> {
+    await this.#ask("POST", "update", String(apartMs));
+  }
+
+  /** Gives the object of this name, such as `main/1`, a second life at its next event. */
+  async move(name: string): Promise<void> {
+    await this.#ask("POST", "move", name);
+  }
+
+  async #ask(method: string, path: string, body: string | null): Promise<Usage> {
+    const init = { method, body, headers: bearer(this.#token) };
+    const response = await fetch(new URL(controlPath + path, this.#url), init);
+    if (!response.ok) throw new Error(`The strict runtime answered ${response.status} to ${method} ${path}`);
+    return (await response.json()) as Usage;
   }
 }

@@ -1,8 +1,13 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { type ChildProcess, spawn } from "node:child_process";
+import diagnostics from "node:diagnostics_channel";
+import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
+import { basename, extname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { MiniflareOptions } from "miniflare";
+import { optionsFrom } from "../node/options.ts";
 import { type Conditions, refusalNotice } from "../strict/rules.ts";
-import { watchDisk } from "./disk.ts";
 import { loadMiniflare } from "./miniflare.ts";
-import { guardRuntime } from "./runtime-process.ts";
 import { strictModules } from "./worker-script.ts";
 
 const HOST = "127.0.0.1";
@@ -162,3 +167,84 @@ const objectBindings = (worker: string, objects: RuntimeOptions["objects"]) =>
       { type: "durable-object" as const, worker, exportName },
     ]),
   );
+
+/** Compiled, as this file is, in the installed package. */
+const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import.meta.url));
+
+/** The workerd process of one runtime, through restarts. */
+export interface RuntimeProcess {
+  /** Runs `start`. Its workerd process, and each later one that replaces it, belong to this object. */
+  within<T>(start: () => T): T;
+  /** The id of the process. Throws if none was started. */
+  pid(): number;
+  /** Call this when the runtime has been stopped. */
+  release(): void;
+}
+
+/**
+ * Finds the workerd process that Miniflare starts, through Node, because Miniflare does not tell. Starts a guard that kills
+ * it if this process dies without stopping it (`kill -9`).
+ */
+function guardRuntime(): RuntimeProcess {
+  const context = new AsyncLocalStorage<true>();
+  const guard = spawn(process.execPath, [GUARD], { stdio: ["pipe", "ignore", "ignore"], detached: true });
+  guard.unref();
+  let current: number | undefined;
+  const onSpawn = (message: unknown): void => {
+    const { process: child } = message as { process: ChildProcess };
+    if (context.getStore() !== true) return;
+    child.once("spawn", () => {
+      if (!basename(child.spawnfile).startsWith("workerd")) return;
+      current = child.pid;
+      guard.stdin.write(`${current}\n`);
+    });
+  };
+  diagnostics.subscribe("child_process", onSpawn);
+  return {
+    within: (start) => context.run(true, start),
+    pid() {
+      if (current === undefined) throw new Error("No workerd process was started");
+      return current;
+    },
+    release() {
+      diagnostics.unsubscribe("child_process", onSpawn);
+      guard.kill();
+    },
+  };
+}
+
+/** What SQLite writes beside a database, bytes. */
+const besideBytes = 16_777_216;
+const shareMin = 1_000_000;
+
+/**
+ * How much of its disk each node may use, bytes. On a full disk a node can't even be read. With this limit it refuses records before
+ * that, unless other programs fill the disk.
+ */
+export function storageShare(directory: string, nodes: number): number {
+  const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  const used = files.reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);
+  const share = Math.floor((freeBytes(directory) + used) / nodes) - besideBytes;
+  return Math.max(shareMin, Math.min(share, optionsFrom({}).storageBytesMax));
+}
+
+/** With less than this free, a batch may not find room on all nodes, bytes. */
+const fullBytes = 4_194_304;
+/** How often the free space is looked at, ms. */
+const lookMs = 1_000;
+
+/** Tells when the disk is full, because then the nodes only fail. Returns a function that ends this. */
+function watchDisk(directory: string, tell: (message: string) => void): () => void {
+  let wasFull = false;
+  const timer = setInterval(() => {
+    const isFull = existsSync(directory) && freeBytes(directory) < fullBytes;
+    if (isFull && !wasFull) tell(`The disk of ${directory} is full. The cluster goes on once there is room.`);
+    wasFull = isFull;
+  }, lookMs).unref();
+  return () => clearInterval(timer);
+}
+
+function freeBytes(directory: string): number {
+  const { bavail, bsize } = statfsSync(directory);
+  return bavail * bsize;
+}

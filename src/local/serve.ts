@@ -1,12 +1,12 @@
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { resolve } from "node:path";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import getPort from "get-port";
 import { asksForToken } from "../http/auth/asks-for-token.ts";
-import { adminToken } from "./admin-token.ts";
 import { startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";
-import { currentLeader } from "./leadership.ts";
-import { bearer } from "./requests.ts";
+import { bearer, currentLeader } from "./requests.ts";
 
 const DEFAULT_PORT = 8787;
 const PARENT_POLL_MS = 100;
@@ -108,4 +108,22 @@ Append a record, and follow the log, in another terminal:
 ${[...settings, "echo 'first light' | npx timberline append hello", "npx timberline tail hello -f"].map((line) => `  ${line}`).join("\n")}
 
 Stop with Ctrl-C.`;
+}
+
+/** The admin token of a local cluster, and whether this start has created it. */
+export interface AdminToken {
+  readonly token: string;
+  readonly file: string;
+  readonly isNew: boolean;
+}
+
+/** The token in a data directory, which only its owner can read; created if there is none yet. */
+function adminToken(directory: string): AdminToken {
+  const file = join(directory, "admin-token");
+  const kept = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
+  // An empty token would turn authorization off.
+  if (kept !== "") return { token: kept, file, isNew: false };
+  const token = randomBytes(32).toString("base64url");
+  writeFileSync(file, `${token}\n`, { mode: 0o600 });
+  return { token, file, isNew: true };
 }

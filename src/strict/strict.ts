@@ -55,7 +55,7 @@ function refusalOf({ url, headers }: Request): Response | null {
   return account.isSpent("workerRequests") ? refuse("workerRequests", 429) : null;
 }
 
-/** Serves `local/platform.ts`. Each answer is the usage. */
+/** Serves `local/requests.ts`. Each answer is the usage. */
 async function control(request: Request, env: object): Promise<Response> {
   const body = await request.text();
   if (!mayControl(request, env)) return new Response(null, { status: 403 });

@@ -1,6 +1,6 @@
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { crashLeader } from "../../src/local/leadership.ts";
+import { crashLeader } from "../../src/local/requests.ts";
 import { Example } from "../examples/example.ts";
 import { useSite } from "../examples/site.ts";
 import { useChromium } from "./chromium.ts";

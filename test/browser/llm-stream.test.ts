@@ -1,7 +1,7 @@
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { crashLeader } from "../../src/local/leadership.ts";
+import { crashLeader } from "../../src/local/requests.ts";
 import { useSite } from "../examples/site.ts";
 import { useChromium } from "./chromium.ts";
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { moveLeadership } from "../../src/local/leadership.ts";
+import { moveLeadership } from "../../src/local/requests.ts";
 import { appendText, createLog, places, readFrom, statusOf } from "../cluster/requests.ts";
 import { judgeReplicas } from "./oracle/judge-replicas.ts";
 import { WORKER } from "./worker/network.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
-import { crashLeader } from "../../src/local/leadership.ts";
+import { crashLeader } from "../../src/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { entry, Program } from "./program.ts";
 

@@ -9,7 +9,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { Connection } from "../../src/client/connection.ts";
 import { readLines } from "../../src/client/reading.ts";
 import { Timberline } from "../../src/client/timberline.ts";
-import { takeFileLock } from "../../src/local/file-lock.ts";
+import { takeFileLock } from "../../src/local/data-lock.ts";
 import { pack } from "../../src/log/packed.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { cuttingProxy } from "./cutting-proxy.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { crashLeader } from "../../src/local/leadership.ts";
+import { crashLeader } from "../../src/local/requests.ts";
 import { RECORD_BYTES_MAX } from "../../src/log/limits.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, places, readFrom, send } from "./requests.ts";

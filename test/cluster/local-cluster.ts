@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
 import { type ClusterOptions, startCluster } from "../../src/local/cluster.ts";
-import { Platform } from "../../src/local/platform.ts";
+import { Platform } from "../../src/local/requests.ts";
 import type { Runtime } from "../../src/local/runtime.ts";
 
 type Options = Pick<ClusterOptions, "vars" | "entryPoint" | "onLog" | "strict"> & {

@@ -3,7 +3,7 @@ import { Agent } from "undici";
 import { describe, expect, test, vi } from "vitest";
 import { type FollowOptions, followEvents } from "../../scripts/tails/follow-events.ts";
 import { followSocket } from "../../scripts/tails/follow-socket.ts";
-import { crashLeader } from "../../src/local/leadership.ts";
+import { crashLeader } from "../../src/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 import { PipelinedAppender } from "./pipelined-appender.ts";
 import { appendText, createLog, readFrom, send } from "./requests.ts";

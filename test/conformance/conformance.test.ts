@@ -5,7 +5,7 @@ import { runConformanceTests } from "@durable-streams/server-conformance-tests";
 import { afterAll, beforeAll, expect } from "vitest";
 import { prepareSuite } from "../../src/cli/rehearse/suite-options.ts";
 import { startCluster } from "../../src/local/cluster.ts";
-import { Platform } from "../../src/local/platform.ts";
+import { Platform } from "../../src/local/requests.ts";
 import type { Runtime } from "../../src/local/runtime.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-conformance-"));

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { Store } from "../../examples/projects/key-value/store.ts";
 import { Timberline } from "../../src/client/index.ts";
-import { crashLeader } from "../../src/local/leadership.ts";
+import { crashLeader } from "../../src/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
 const entryPoint = fileURLToPath(new URL("../../examples/projects/key-value/worker.ts", import.meta.url));

@@ -1,6 +1,6 @@
 import { globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { compatibilityDate, variableNames } from "../../src/local/worker-config.ts";
+import { compatibilityDate, variableNames } from "../../src/local/manifest.ts";
 
 const deployed = readFileSync(new URL("../../wrangler.toml", import.meta.url), "utf8");
 

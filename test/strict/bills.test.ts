@@ -1,7 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { crashNode } from "../../src/local/leadership.ts";
-import { untilServed } from "../../src/local/requests.ts";
+import { crashNode, untilServed } from "../../src/local/requests.ts";
 import type { Usage } from "../../src/strict/rules.ts";
 import { healthOf } from "../../src/wording/health.ts";
 import { useCluster } from "../cluster/local-cluster.ts";

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { bundleWorker } from "../../src/local/bundle.ts";
-import { Platform } from "../../src/local/platform.ts";
+import { compatibilityDate } from "../../src/local/manifest.ts";
+import { Platform } from "../../src/local/requests.ts";
 import { startRuntime } from "../../src/local/runtime.ts";
-import { compatibilityDate } from "../../src/local/worker-config.ts";
 import { failures, refusalNotice, refusals } from "../../src/strict/rules.ts";
 
 const data = mkdtempSync(join(tmpdir(), "timberline-strict-"));

@@ -1,5 +1,4 @@
-import { crashLeader } from "../../../src/local/leadership.ts";
-import { untilServed } from "../../../src/local/requests.ts";
+import { crashLeader, untilServed } from "../../../src/local/requests.ts";
 import { LOG, recordsPath, startTimberline } from "../cluster.ts";
 import type { Contender, Server } from "../contender.ts";
 import { failover } from "../failover.ts";

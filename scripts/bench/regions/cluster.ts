@@ -1,7 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { startCluster } from "../../../src/local/cluster.ts";
-import { crashLeader } from "../../../src/local/leadership.ts";
-import { untilServed } from "../../../src/local/requests.ts";
+import { crashLeader, untilServed } from "../../../src/local/requests.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../src/transport/time.ts";
 import { LOG, recordsPath, untilAsleep } from "../cluster.ts";
 import { withDirectory } from "../directory.ts";

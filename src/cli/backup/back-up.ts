@@ -5,7 +5,7 @@ import { download } from "../../backup/download.ts";
 import { BackupError } from "../../backup/parts.ts";
 import { TimberlineError } from "../../client/errors.ts";
 import { Timberline } from "../../client/timberline.ts";
-import { takeFileLock } from "../../local/file-lock.ts";
+import { takeFileLock } from "../../local/data-lock.ts";
 import { healthOf, lacksMajority } from "../../wording/health.ts";
 import { size, time } from "../../wording/numbers.ts";
 import { connect } from "../connect.ts";

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { asksForToken } from "../../http/auth/asks-for-token.ts";
-import { variableNames } from "../../local/worker-config.ts";
+import { variableNames } from "../../local/manifest.ts";
 import { say } from "../output.ts";
 import { localData, targetOf } from "../target.ts";
 

@@ -1,8 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { honoRanges, manifest } from "../../local/manifest.ts";
-import { compatibilityDate } from "../../local/worker-config.ts";
+import { compatibilityDate, honoRanges, manifest } from "../../local/manifest.ts";
 import { packageSource } from "./package-source.ts";
 
 const TEMPLATE = fileURLToPath(new URL("../../../templates/project", import.meta.url));

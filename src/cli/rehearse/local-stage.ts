@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import { Platform } from "../../local/platform.ts";
+import { compatibilityDate } from "../../local/manifest.ts";
+import { Platform } from "../../local/requests.ts";
 import { type Runtime, startRuntime } from "../../local/runtime.ts";
-import { compatibilityDate } from "../../local/worker-config.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import type { Work } from "../cost/prices.ts";
 import { say } from "../output.ts";

@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { currentLeader } from "../../../src/local/leadership.ts";
+import { currentLeader } from "../../../src/local/requests.ts";
 import type { Conditions } from "../../../src/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { bothWays, type Network, type Troubles, WORKER } from "../worker/network.ts";

@@ -1,5 +1,4 @@
-import { currentLeader } from "../../../src/local/leadership.ts";
-import { untilServed } from "../../../src/local/requests.ts";
+import { currentLeader, untilServed } from "../../../src/local/requests.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { type Version, WORKER } from "../worker/network.ts";
 
