@@ -3,9 +3,8 @@ import { isProblem } from "../client/errors.ts";
 import { unreachable, workerLimitIn } from "../client/failure.ts";
 import type { SubscriptionListed } from "../client/subscription.ts";
 import { type Health, healthOf, stoppedText } from "../wording/health.ts";
-import { span } from "../wording/numbers.ts";
-import { permissionsText, signedPermissions } from "../wording/permissions.ts";
-import { elsewhere, misplacedText } from "../wording/regions.ts";
+import { elsewhere, misplacedText, permissionsText, signedPermissions } from "../wording/settings.ts";
+import { span } from "../wording/text.ts";
 import type { Client } from "./connect.ts";
 import { Failure, sentenceOf } from "./failure.ts";
 

@@ -1,6 +1,6 @@
 import { CommanderError } from "commander";
 import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../client/errors.ts";
-import { visible } from "../wording/visible.ts";
+import { visible } from "../wording/text.ts";
 import { describeError } from "./describe-error.ts";
 import { exitCodes } from "./exit-codes.ts";
 

@@ -1,6 +1,6 @@
 import type { LogCreated, LogDescription } from "../client/log-description.ts";
-import { exactSpan, size, time } from "../wording/numbers.ts";
-import { archiveText, retentionText } from "../wording/retention.ts";
+import { archiveText, retentionText } from "../wording/settings.ts";
+import { exactSpan, size, time } from "../wording/text.ts";
 import { pairs } from "./output.ts";
 
 /** A log for people. What is not set is left out. */

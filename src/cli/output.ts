@@ -4,7 +4,7 @@ import { fstatSync } from "node:fs";
 import { styleText } from "node:util";
 import Table from "cli-table3";
 import type { Command } from "commander";
-import { visible, visibleLines } from "../wording/visible.ts";
+import { visible, visibleLines } from "../wording/text.ts";
 import { exitCodes } from "./exit-codes.ts";
 import type { GlobalOptions } from "./global-options.ts";
 

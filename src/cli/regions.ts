@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 import type { Region } from "../client/cluster-status.ts";
-import { elsewhere, misplacedText, places } from "../wording/regions.ts";
+import { elsewhere, misplacedText, places } from "../wording/settings.ts";
 import { say } from "./output.ts";
 
 const noteOn = (region: string): string =>

@@ -2,7 +2,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { isProblem } from "../client/errors.ts";
 import { Timberline } from "../client/timberline.ts";
-import { signedPermissions } from "../wording/permissions.ts";
+import { signedPermissions } from "../wording/settings.ts";
 import { messageOf } from "./message-of.ts";
 
 /** The page is part of the API that it shows, wherever that is: its files are at `page/`. */

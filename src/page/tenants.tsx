@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
-import { tenantColumns, tenantName } from "../wording/tenants.ts";
+import { tenantColumns, tenantName } from "../wording/settings.ts";
 import { type Change, ChangeButton } from "./dialog.tsx";
 import { Failure } from "./failure.tsx";
 import { useAllows, usePrefix, useTimberline } from "./session.ts";

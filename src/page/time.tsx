@@ -1,4 +1,4 @@
-import { distance } from "../wording/numbers.ts";
+import { distance } from "../wording/text.ts";
 
 /** A time, ms since the epoch, as its distance from now; the time itself is its title. */
 export function Time({ at }: { readonly at: number }) {

@@ -1,6 +1,5 @@
 import type { ClusterConfiguration, ClusterMember, ClusterStatus } from "../client/cluster-status.ts";
-import { count } from "./numbers.ts";
-import { visible } from "./visible.ts";
+import { count, visible } from "./text.ts";
 
 /** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
 export interface Health {

@@ -7,7 +7,7 @@ import { TimberlineError } from "../../client/errors.ts";
 import { Timberline } from "../../client/timberline.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { healthOf, lacksMajority } from "../../wording/health.ts";
-import { size, time } from "../../wording/numbers.ts";
+import { size, time } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
 import { assertDirectoryOf } from "../files/directory-of.ts";

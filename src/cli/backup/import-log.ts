@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "commander";
-import { count } from "../../wording/numbers.ts";
+import { count } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { answer } from "../output.ts";

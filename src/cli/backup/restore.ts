@@ -4,7 +4,7 @@ import { type Moment, theEnd } from "../../backup/moment.ts";
 import type { End } from "../../backup/parts.ts";
 import { stepsOf } from "../../backup/replay.ts";
 import { isIncomplete } from "../../log/state.ts";
-import { count, time } from "../../wording/numbers.ts";
+import { count, time } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { Failure } from "../failure.ts";

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { randomId } from "../../client/appending.ts";
 import type { Log } from "../../client/log.ts";
-import { exactSpan } from "../../wording/numbers.ts";
+import { exactSpan } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { Failure } from "../failure.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Region } from "../../client/cluster-status.ts";
-import { time } from "../../wording/numbers.ts";
+import { time } from "../../wording/text.ts";
 import { confirmByName } from "../confirm.ts";
 import { connect } from "../connect.ts";
 import { answer, say, table } from "../output.ts";

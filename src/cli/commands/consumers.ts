@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { ConsumerState } from "../../client/consumer.ts";
-import { time } from "../../wording/numbers.ts";
-import { trimmedText } from "../../wording/retention.ts";
+import { trimmedText } from "../../wording/settings.ts";
+import { time } from "../../wording/text.ts";
 import { addYes, confirm, type Sure } from "../confirm.ts";
 import { connect } from "../connect.ts";
 import { answer, say, table } from "../output.ts";

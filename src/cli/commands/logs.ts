@@ -1,8 +1,7 @@
 import { type Command, Option } from "commander";
 import type { LogCreated, LogDescription, LogSettings, Retention } from "../../client/log-description.ts";
-import { distance, size } from "../../wording/numbers.ts";
-import { signedPermissions } from "../../wording/permissions.ts";
-import { retentionText } from "../../wording/retention.ts";
+import { retentionText, signedPermissions } from "../../wording/settings.ts";
+import { distance, size } from "../../wording/text.ts";
 import { addYes, confirm, type Sure } from "../confirm.ts";
 import { connect } from "../connect.ts";
 import { exitCodes } from "../exit-codes.ts";

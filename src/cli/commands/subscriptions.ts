@@ -5,7 +5,7 @@ import type {
   SubscriptionSettings,
   SubscriptionState,
 } from "../../client/subscription.ts";
-import { exactSpan } from "../../wording/numbers.ts";
+import { exactSpan } from "../../wording/text.ts";
 import { addYes, confirm, type Sure } from "../confirm.ts";
 import { connect } from "../connect.ts";
 import { answer, pairs, table } from "../output.ts";

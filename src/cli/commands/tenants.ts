@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Limits, Tenant } from "../../client/cluster.ts";
-import { limitsText, tenantColumns, tenantName } from "../../wording/tenants.ts";
+import { limitsText, tenantColumns, tenantName } from "../../wording/settings.ts";
 import { connect } from "../connect.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { Failure } from "../failure.ts";

@@ -1,7 +1,7 @@
 import { Argument, type Command } from "commander";
 import { SignJWT } from "jose/jwt/sign";
 import { limitsJson } from "../../client/cluster.ts";
-import { permissionsText, signedPermissions } from "../../wording/permissions.ts";
+import { permissionsText, signedPermissions } from "../../wording/settings.ts";
 import { Failure } from "../failure.ts";
 import type { GlobalOptions } from "../global-options.ts";
 import { answer, isJson, say } from "../output.ts";

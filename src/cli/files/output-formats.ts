@@ -1,5 +1,5 @@
 import { Option } from "commander";
-import { visible, visibleLines } from "../../wording/visible.ts";
+import { visible, visibleLines } from "../../wording/text.ts";
 import { styled } from "../output.ts";
 import { bytesIn } from "./records.ts";
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../../client/pause.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
-import { span } from "../../wording/numbers.ts";
+import { span } from "../../wording/text.ts";
 import type { Work } from "../cost/prices.ts";
 
 /** The codes by which Cloudflare's API says that a Worker or a subdomain does not exist. */

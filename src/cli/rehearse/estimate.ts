@@ -1,5 +1,5 @@
 import { freeDay } from "../../strict/rules.ts";
-import { rounded, span } from "../../wording/numbers.ts";
+import { rounded, span } from "../../wording/text.ts";
 import { rowsOfEntry } from "../cost/model.ts";
 import { fullPriceOf, prices, type Work } from "../cost/prices.ts";
 import type { Plan } from "./stage.ts";

@@ -3,7 +3,7 @@ import { pause } from "../../client/pause.ts";
 import { Timberline } from "../../client/timberline.ts";
 import { trialScript } from "../../local/worker-script.ts";
 import { probedLog } from "../../rehearsal/protocol.ts";
-import { span } from "../../wording/numbers.ts";
+import { span } from "../../wording/text.ts";
 import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { checked, type Finding, notRun, type Secrets } from "./report.ts";

@@ -1,5 +1,5 @@
 import { manifest } from "../../local/manifest.ts";
-import { visible } from "../../wording/visible.ts";
+import { visible } from "../../wording/text.ts";
 
 /** A line of the report. A speed is only `measured`: whether it is enough is for the reader to say. */
 export interface Finding {

@@ -1,7 +1,7 @@
 import type { LogRecord } from "../../client/codec.ts";
 import { pause } from "../../client/pause.ts";
 import { recordBytes } from "../../rehearsal/protocol.ts";
-import { count, rounded, span } from "../../wording/numbers.ts";
+import { count, rounded, span } from "../../wording/text.ts";
 import { workOf } from "../cost/model.ts";
 import { fullPriceOf, type Work } from "../cost/prices.ts";
 import { sentenceOf } from "../failure.ts";

@@ -2,7 +2,7 @@ import type { ClusterMember } from "../../client/cluster-status.ts";
 import { pause } from "../../client/pause.ts";
 import { bearer } from "../../local/requests.ts";
 import { type Act, type ProbeOrder, perform, probedLog, trialPaths } from "../../rehearsal/protocol.ts";
-import { count, rounded, span } from "../../wording/numbers.ts";
+import { count, rounded, span } from "../../wording/text.ts";
 import { type Measured, measure } from "../measure.ts";
 import { checked, type Finding, measured } from "./report.ts";
 import type { Plan, Trial } from "./stage.ts";

@@ -1,8 +1,8 @@
 import type { MembersChange } from "../../client/cluster.ts";
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
 import { toleranceText } from "../../wording/health.ts";
-import { count } from "../../wording/numbers.ts";
-import { elsewhere, places } from "../../wording/regions.ts";
+import { elsewhere, places } from "../../wording/settings.ts";
+import { count } from "../../wording/text.ts";
 import { useClusterNow } from "../cluster-now.tsx";
 import { ChangeButton } from "../dialog.tsx";
 import { Menu } from "../menu.tsx";

@@ -1,7 +1,7 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
 import { storageShare } from "../../wording/health.ts";
-import { size } from "../../wording/numbers.ts";
-import { places } from "../../wording/regions.ts";
+import { places } from "../../wording/settings.ts";
+import { size } from "../../wording/text.ts";
 import { MemberActions } from "./member-actions.tsx";
 import { roundTripOf, stateOf } from "./member-state.ts";
 import type { Paces } from "./paces.ts";

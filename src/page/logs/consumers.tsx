@@ -1,5 +1,5 @@
 import type { Log } from "../../client/log.ts";
-import { trimmedText } from "../../wording/retention.ts";
+import { trimmedText } from "../../wording/settings.ts";
 import { type Change, ChangeButton } from "../dialog.tsx";
 import { Failure } from "../failure.tsx";
 import { useAllows } from "../session.ts";

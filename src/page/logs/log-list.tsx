@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
-import { rounded, size } from "../../wording/numbers.ts";
-import { retentionText } from "../../wording/retention.ts";
+import { retentionText } from "../../wording/settings.ts";
+import { rounded, size } from "../../wording/text.ts";
 import { Failure } from "../failure.tsx";
 import { url, useTimberline } from "../session.ts";
 import { Time } from "../time.tsx";

@@ -1,8 +1,8 @@
 import type { ComponentChildren } from "preact";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import { exactSpan, size } from "../../wording/numbers.ts";
-import { retentionText } from "../../wording/retention.ts";
+import { retentionText } from "../../wording/settings.ts";
+import { exactSpan, size } from "../../wording/text.ts";
 import { Failure } from "../failure.tsx";
 import { useAllows, useTimberline } from "../session.ts";
 import { Time } from "../time.tsx";

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { visible } from "../../wording/visible.ts";
+import { visible } from "../../wording/text.ts";
 import { fileOf, prettyText, type ShownRecord } from "./record-text.ts";
 
 /** More of a value does not fit on a line. */

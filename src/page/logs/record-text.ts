@@ -1,6 +1,5 @@
 import type { LogRecord } from "../../client/codec.ts";
-import { size } from "../../wording/numbers.ts";
-import { visibleLines } from "../../wording/visible.ts";
+import { size, visibleLines } from "../../wording/text.ts";
 
 /** More bytes of a value are not shown. */
 const hexMax = 4_096;

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { LogDescription } from "../../client/log-description.ts";
-import { count } from "../../wording/numbers.ts";
+import { count } from "../../wording/text.ts";
 import { useClusterNow } from "../cluster-now.tsx";
 import { Failure } from "../failure.tsx";
 import { GoTo } from "./go-to.tsx";

@@ -1,5 +1,5 @@
 import type { Retention } from "../../client/log-description.ts";
-import { timeUnits, unitOf } from "../../wording/numbers.ts";
+import { timeUnits, unitOf } from "../../wording/text.ts";
 
 const mib = 2 ** 20;
 

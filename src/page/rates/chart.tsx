@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import UPlot from "uplot";
-import { rounded } from "../../wording/numbers.ts";
+import { rounded } from "../../wording/text.ts";
 import type { Values } from "./measures.ts";
 
 /** The shortest time that a chart spans, s. */
