@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { steadily } from "../src/cli/steadily.ts";
+import { steadily } from "../src/cli/measure.ts";
 import { withCluster } from "../src/local/cluster.ts";
 import { untilServed } from "../src/local/requests.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";

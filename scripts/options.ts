@@ -1,5 +1,5 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { describeError } from "../src/cli/describe-error.ts";
+import { describeError } from "../src/cli/failure.ts";
 
 /** The command line was wrong; the message, which is for people, says why. */
 export class UsageError extends Error {

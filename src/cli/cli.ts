@@ -1,7 +1,6 @@
 #!/usr/bin/env node
 import { CommanderError } from "commander";
-import { exitCodes } from "./exit-codes.ts";
-import { exitCodeOf, sentenceOf } from "./failure.ts";
+import { exitCodeOf, exitCodes, sentenceOf } from "./failure.ts";
 import { say } from "./output.ts";
 import { makeProgram } from "./program.ts";
 

@@ -1,8 +1,6 @@
 import { CommanderError } from "commander";
 import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../client/errors.ts";
 import { visible } from "../wording/text.ts";
-import { describeError } from "./describe-error.ts";
-import { exitCodes } from "./exit-codes.ts";
 
 /** A command can't go on; the message says why, and what to do. */
 export class Failure extends Error {
@@ -70,4 +68,23 @@ export function exitCodeOf(error: unknown): number {
   if (error instanceof OutcomeUnknownError) return exitCodes.unknown;
   const isRefused = error instanceof TimberlineError && refusals.includes(error.problem.kind);
   return isRefused ? exitCodes.refused : exitCodes.failed;
+}
+
+/** How a command ended, for scripts. docs/reference/cli.md lists them. */
+export const exitCodes = {
+  done: 0,
+  failed: 1,
+  wrongUsage: 2,
+  /** A condition of the command did not hold, so nothing happened. */
+  refused: 3,
+  /** A write may have happened, or may still happen. */
+  unknown: 4,
+  /** 128 and the number of SIGINT, as shells have it. */
+  interrupted: 130,
+} as const;
+
+/** The error of `fetch` says only that it failed; the reason is in its cause. */
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.cause instanceof Error ? `${error.message}: ${describeError(error.cause)}` : error.message;
 }

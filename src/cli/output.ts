@@ -1,12 +1,15 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fstatSync } from "node:fs";
+import { createInterface } from "node:readline/promises";
 import { styleText } from "node:util";
 import Table from "cli-table3";
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
+import type { Region } from "../client/cluster-status.ts";
+import { elsewhere, misplacedText, places } from "../wording/settings.ts";
 import { visible, visibleLines } from "../wording/text.ts";
-import { exitCodes } from "./exit-codes.ts";
-import type { GlobalOptions } from "./global-options.ts";
+import { exitCodes, Failure } from "./failure.ts";
+import type { GlobalOptions } from "./options.ts";
 
 /** Tells the user something that is not the answer: on standard error, so that programs never read it. */
 export function say(message: string): void {
@@ -81,4 +84,80 @@ export function pairs(entries: Readonly<Record<string, string | number>>): strin
   return Object.entries(entries)
     .map(([name, value]) => `${styled("bold", name.padEnd(width))}  ${value}`)
     .join("\n");
+}
+
+/** Runs what the same command can go on with later. Says so if Ctrl-C ends the program meanwhile. */
+export async function resumable<T>(body: () => Promise<T>): Promise<T> {
+  const onInterrupt = (): void => {
+    // The terminal is still in the line of the progress.
+    if (process.stderr.isTTY) say("");
+    say("Interrupted. Run the same command again to go on.");
+    process.exit(exitCodes.interrupted);
+  };
+  process.once("SIGINT", onInterrupt);
+  try {
+    return await body();
+  } finally {
+    process.off("SIGINT", onInterrupt);
+  }
+}
+
+/** A word of a command line that can be copied into a shell. */
+export function quoted(word: string): string {
+  return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}
+
+/** The options of a command that destroys something. */
+export interface Sure {
+  readonly yes?: true;
+}
+
+export function addYes(command: Command): Command {
+  return command.option("-y, --yes", "do not ask");
+}
+
+/** Says what will happen, and asks. Throws `Failure` if the answer is no, or nobody is there to ask. */
+export async function confirm(warning: string, { yes }: Sure): Promise<void> {
+  if (yes === true) return;
+  if (!process.stdin.isTTY) throw new Failure(`${warning} Add --yes if you want that.`, exitCodes.wrongUsage);
+  const said = await ask(`${warning} Go on? (y/N) `);
+  if (!/^y(es)?$/i.test(said)) throw new Failure("Nothing was done.");
+}
+
+/** Asks for the name of what will be destroyed, unless it is `given`. Throws `Failure` if that is another one. */
+export async function confirmByName(name: string, given: string | undefined): Promise<void> {
+  if (given === undefined && !process.stdin.isTTY)
+    throw new Failure(`Nothing was done. Add --confirm ${name} if you want that.`, exitCodes.wrongUsage);
+  if ((given ?? (await ask("Type the name of the cluster to go on: "))) !== name)
+    throw new Failure(`Nothing was done: that is not the name of the cluster, ${name}.`);
+}
+
+/** One line from the terminal. */
+export async function ask(question: string): Promise<string> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  terminal.on("SIGINT", () => process.exit(exitCodes.interrupted));
+  try {
+    return (await terminal.question(question)).trim();
+  } finally {
+    terminal.close();
+  }
+}
+
+const noteOn = (region: string): string =>
+  region in elsewhere ? ` (no objects there: the node starts in ${elsewhere[region]})` : "";
+
+export const regionHelp = `\nRegions:\n${Object.entries(places)
+  .map(([region, place]) => `  ${region.padEnd(8)} ${place}${noteOn(region)}`)
+  .join("\n")}`;
+
+/** Reads regions, one an argument. */
+export function regions(text: string, others: readonly Region[] = []): readonly Region[] {
+  if (Object.hasOwn(places, text)) return [...others, text as Region];
+  throw new InvalidArgumentError(`The regions are ${Object.keys(places).join(", ")}.`);
+}
+
+/** Warns if new nodes will not live in the regions that were asked for. */
+export function warnOfRegions(wanted: readonly string[]): void {
+  const text = misplacedText(wanted);
+  if (text !== null) say(text);
 }

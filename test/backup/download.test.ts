@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { download } from "../../src/backup/download.ts";
 import { encodePart, frame, type Part } from "../../src/backup/parts.ts";
-import { BackupFile } from "../../src/cli/backup/backup-file.ts";
+import { BackupFile } from "../../src/cli/backup/back-up.ts";
 import { Connection } from "../../src/client/connection.ts";
 import { pack } from "../../src/log/packed.ts";
 import { toIndex } from "../../src/raft/types.ts";

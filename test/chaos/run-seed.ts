@@ -1,4 +1,4 @@
-import { describeError } from "../../src/cli/describe-error.ts";
+import { describeError } from "../../src/cli/failure.ts";
 import { statusOf } from "../cluster/requests.ts";
 import type { History } from "./history.ts";
 import { judge } from "./oracle/judge.ts";

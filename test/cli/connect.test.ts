@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { checksOf } from "../../src/cli/checks.ts";
+import { checksOf } from "../../src/cli/commands/status.ts";
 import { connect } from "../../src/cli/connect.ts";
 import { exitCodeOf, sentenceOf } from "../../src/cli/failure.ts";
 import { makeProgram } from "../../src/cli/program.ts";

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import type { ImportFormat } from "../../src/cli/backup/import-formats.ts";
-import { importSteps } from "../../src/cli/backup/import-steps.ts";
+import { importSteps } from "../../src/cli/backup/import-log.ts";
+import type { ImportFormat } from "../../src/cli/files/records.ts";
 import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import type { RestoreStep } from "../../src/log/types.ts";
 

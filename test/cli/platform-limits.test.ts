@@ -1,6 +1,6 @@
 import { Command } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { checksOf } from "../../src/cli/checks.ts";
+import { checksOf } from "../../src/cli/commands/status.ts";
 import { connect } from "../../src/cli/connect.ts";
 import { sentenceOf } from "../../src/cli/failure.ts";
 import { useCluster } from "../cluster/local-cluster.ts";

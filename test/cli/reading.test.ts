@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { followLines } from "../../src/cli/commands/tail.ts";
-import { shown } from "../../src/cli/files/output-formats.ts";
-import { instant } from "../../src/cli/values.ts";
+import { followLines } from "../../src/cli/commands/read.ts";
+import { shown } from "../../src/cli/files/write-out.ts";
+import { instant } from "../../src/cli/options.ts";
 import { Connection } from "../../src/client/connection.ts";
 
 /** A page that ends at `next`, as the server gives it. */

@@ -2,15 +2,26 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "commander";
+import { JSON_TYPE } from "../../log/decide-append.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, EXPIRES_AT_MAX, RESTORED_SEQ_MAX } from "../../log/limits.ts";
+import { encodeRecords, recordBytes } from "../../log/records.ts";
+import { archiveByDefault, keepAll } from "../../log/state.ts";
+import {
+  type BatchStep,
+  type BeginStep,
+  type RestoreCommand,
+  type RestoreStep,
+  type Seq,
+  toSeq,
+} from "../../log/types.ts";
 import { count } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
+import { Failure } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
-import { answer } from "../output.ts";
-import { resumable } from "../resumable.ts";
-import type { ImportFormat } from "./import-formats.ts";
-import { importSteps } from "./import-steps.ts";
-import { sendSteps } from "./send-steps.ts";
-import { assertThere, tailsOf } from "./tails-of.ts";
+import { type ImportFormat, isBlank, type Line, linesOf, writtenBytesMax } from "../files/records.ts";
+import { answer, resumable } from "../output.ts";
+import { type Imported, importedFrom } from "./imported.ts";
+import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
 
 export interface ImportOptions {
   readonly format: ImportFormat;
@@ -43,4 +54,103 @@ async function digestOf(path: string): Promise<string> {
   const hash = createHash("sha256");
   await pipeline(createReadStream(path), hash);
   return hash.digest("hex").slice(0, 16);
+}
+
+export interface ImportTarget {
+  readonly name: string;
+  /** As in `Restored`. */
+  readonly from: string;
+  readonly format: ImportFormat;
+  readonly contentType: string | null;
+  /** The time of records that have none, ms since the epoch. */
+  readonly now: number;
+}
+
+/** What a new log has when it is finished. */
+const plain = {
+  ...{ closed: false, closedBy: null, fencingToken: null, writerSeq: null },
+  ...{ retention: keepAll, archive: archiveByDefault, ttlSeconds: null, expiresAt: null },
+};
+
+/** The steps that make a log of a file's records. Throws `Failure` for a line that is none. */
+export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {
+  const { name, from, contentType } = target;
+  const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
+  let start = toSeq(0);
+  let tail = start;
+  let timestamp: number | null = null;
+  for await (const batch of batchesIn(path, target)) {
+    if (timestamp === null) {
+      start = batch.start;
+      yield toCommand(beginAt(start, batch.timestamp, contentType));
+    }
+    timestamp = batch.timestamp;
+    tail = toSeq(batch.start + batch.count);
+    yield toCommand(batch);
+  }
+  if (timestamp === null) yield toCommand(beginAt(start, target.now, contentType));
+  const last = { tail, timestamp: timestamp ?? target.now, producer: null, deleted: false };
+  yield toCommand({ kind: "finish", state: { ...plain, earliest: start }, ...last });
+}
+
+function beginAt(start: Seq, createdAt: number, contentType: string | null): BeginStep {
+  return { kind: "begin", start, beyond: start, createdAt, contentType, fork: null };
+}
+
+/** The records of a batch are of one producer's batch, or of one time. */
+async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
+  let batch: Imported[] = [];
+  let bytes = 0;
+  let next: number | null = null;
+  for await (const lines of linesOf(createReadStream(path), writtenBytesMax)) {
+    for (const line of lines.filter((one) => !isBlank(one))) {
+      const imported = importedFrom(line, target.format);
+      const size = recordBytes(imported.record);
+      next ??= imported.seq ?? 0;
+      assertFits(line, imported, next, target);
+      const isFull = batch.length === BATCH_RECORDS_MAX || bytes + size > BATCH_BYTES_MAX;
+      if (batch[0] !== undefined && (isFull || !isTogether(batch[0], imported))) {
+        yield stepOf(batch, next, target);
+        batch = [];
+        bytes = 0;
+      }
+      batch.push(imported);
+      bytes += size;
+      next += 1;
+    }
+  }
+  if (next !== null) yield stepOf(batch, next, target);
+}
+
+function assertFits({ number }: Line, imported: Imported, next: number, target: ImportTarget): void {
+  const { seq = next, timestamp = 0, record } = imported;
+  if (seq !== next) throw new Failure(`Line ${number} has the record ${seq}, but ${next} comes next.`);
+  if (next >= RESTORED_SEQ_MAX)
+    throw new Failure(
+      `Line ${number} has the place ${next}, but records have places below ${RESTORED_SEQ_MAX}.`,
+    );
+  // Times of a log can be later than this machine's, whose clock may be behind.
+  if (timestamp > EXPIRES_AT_MAX)
+    throw new Failure(`Line ${number} has a time after the year 9999: it is ms since 1970.`);
+  if (target.contentType === JSON_TYPE && record.format !== "json")
+    throw new Failure(`Line ${number} has no JSON value, as a log of ${JSON_TYPE} needs.`);
+}
+
+function isTogether(a: Imported, b: Imported): boolean {
+  if (a.producer === undefined || b.producer === undefined)
+    return a.producer === b.producer && a.timestamp === b.timestamp;
+  return (["id", "epoch", "seq"] as const).every((part) => a.producer?.[part] === b.producer?.[part]);
+}
+
+/** `end`: the place after its last record. */
+function stepOf(batch: readonly Imported[], end: number, { now }: ImportTarget): BatchStep {
+  const [first] = batch;
+  return {
+    kind: "batch",
+    start: toSeq(end - batch.length),
+    count: batch.length,
+    timestamp: first?.timestamp ?? now,
+    records: encodeRecords(batch.map(({ record }) => record)),
+    producer: first?.producer ?? null,
+  };
 }

@@ -4,9 +4,7 @@ import { isProducerId } from "../../http/producer-id.ts";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { type LogRecord, recordBytes } from "../../log/records.ts";
 import { Failure } from "../failure.ts";
-import type { Line } from "../files/lines.ts";
-import { parsedRecord } from "../files/records.ts";
-import type { ImportFormat } from "./import-formats.ts";
+import { type ImportFormat, type Line, parsedRecord } from "../files/records.ts";
 
 const natural = z.int().min(0);
 const wellFormed = z.string().refine((text) => text.isWellFormed(), "must be well-formed Unicode");

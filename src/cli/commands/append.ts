@@ -2,16 +2,13 @@ import { type Command, Option } from "commander";
 import { randomId } from "../../client/appending.ts";
 import { OutcomeUnknownError } from "../../client/errors.ts";
 import { connect } from "../connect.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { Failure } from "../failure.ts";
-import { type AppendTarget, appendBatches, nothing, type Total } from "../files/append-batches.ts";
-import { batchesOf } from "../files/batches.ts";
+import { exitCodes, Failure } from "../failure.ts";
+import { type AppendTarget, appendBatches, batchesOf, nothing, type Total } from "../files/append-batches.ts";
 import { countRecords, type Input, inputsOf, recordsIn } from "../files/inputs.ts";
-import { showProgress } from "../files/progress.ts";
 import { type InputFormat, inputFormats } from "../files/records.ts";
-import { answer, say } from "../output.ts";
-import { quoted } from "../quoted.ts";
-import { whole } from "../values.ts";
+import { showProgress } from "../files/write-out.ts";
+import { whole } from "../options.ts";
+import { answer, quoted, say } from "../output.ts";
 
 interface AppendCommandOptions {
   readonly format: InputFormat;

@@ -2,10 +2,9 @@ import type { Command } from "commander";
 import type { ConsumerState } from "../../client/consumer.ts";
 import { trimmedText } from "../../wording/settings.ts";
 import { time } from "../../wording/text.ts";
-import { addYes, confirm, type Sure } from "../confirm.ts";
 import { connect } from "../connect.ts";
-import { answer, say, table } from "../output.ts";
-import { whole } from "../values.ts";
+import { whole } from "../options.ts";
+import { addYes, answer, confirm, type Sure, say, table } from "../output.ts";
 
 /** `timberline consumers`: the stored positions in a log. */
 export function consumersCommand(program: Command): void {

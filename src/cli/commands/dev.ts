@@ -1,8 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { asksForToken } from "../../http/auth/asks-for-token.ts";
 import { variableNames } from "../../local/manifest.ts";
-import { say } from "../output.ts";
-import { localData, targetOf } from "../target.ts";
+import { localData, targetOf } from "../connect.ts";
+import { answer, quoted, say } from "../output.ts";
+import { makeProject } from "../project.ts";
 
 type Vars = Readonly<Record<string, string>>;
 
@@ -89,4 +90,32 @@ function variable(text: string, others: Vars = {}): Vars {
   const value = given ?? process.env[name];
   if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
   return { ...others, [name]: value };
+}
+
+/** `timberline init`: a project that deploys. */
+export function initCommand(program: Command): void {
+  program
+    .command("init")
+    .description("Make a project that runs a cluster here, and deploys it to your Cloudflare account.")
+    .argument("[dir]", "its directory, which is made if it does not exist", ".")
+    .action(async (directory: string, _options: object, command: Command) => {
+      makeProject(directory);
+      await answer(command, { directory }, nextSteps);
+    });
+}
+
+function nextSteps({ directory }: { readonly directory: string }): string {
+  const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
+  return `Made a project in ${directory}. Start a cluster on this machine:
+
+${enter}  npm install
+  npm start
+
+Then, in another terminal, append a record and follow the log:
+
+${enter}  echo 'first light' | npx timberline append hello
+  npx timberline tail hello -f
+
+http://127.0.0.1:8787 in a browser shows the log and the nodes.
+README.md says how to deploy it.`;
 }

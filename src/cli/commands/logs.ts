@@ -1,15 +1,11 @@
 import { type Command, Option } from "commander";
 import type { LogCreated, LogDescription, LogSettings, Retention } from "../../client/log-description.ts";
-import { retentionText, signedPermissions } from "../../wording/settings.ts";
-import { distance, size } from "../../wording/text.ts";
-import { addYes, confirm, type Sure } from "../confirm.ts";
+import { archiveText, retentionText, signedPermissions } from "../../wording/settings.ts";
+import { distance, exactSpan, size, time } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { Failure } from "../failure.ts";
-import { logText } from "../log-text.ts";
-import { answer, say } from "../output.ts";
-import { duration, instant, whole } from "../values.ts";
-import { logChangeCommands } from "./log-changes.ts";
+import { exitCodes, Failure } from "../failure.ts";
+import { duration, instant, whole } from "../options.ts";
+import { addYes, answer, confirm, pairs, type Sure, say } from "../output.ts";
 
 interface CreateOptions extends Sure {
   readonly keepAll?: true;
@@ -168,4 +164,87 @@ async function fork(
     ? `${name} begins with the ${forked.tail} records of ${source}.`
     : `${name} is this fork already. It ends at ${forked.tail}.`;
   await answer(command, { name, ...forked }, () => text);
+}
+
+/** The commands below `timberline logs` that change a log. */
+function logChangeCommands(logs: Command): void {
+  addYes(logs.command("rm"))
+    .description("Delete a log with all its records.")
+    .argument("<log>", "the name of the log")
+    .action(remove);
+  addYes(logs.command("trim"))
+    .description("Drop the records before a sequence number, for good.")
+    .argument("<log>", "the name of the log")
+    .argument("<seq>", "the first record that stays", whole())
+    .action(trim);
+  addYes(logs.command("close"))
+    .description("Close a log for good: it takes no more records, and its readers learn that it ends.")
+    .argument("<log>", "the name of the log")
+    .action(close);
+  logs
+    .command("fence")
+    .description("Set the fencing token: appends with another token are refused from now on.")
+    .argument("<log>", "the name of the log")
+    .argument("[token]", "the new token; without it the log has none")
+    .option("--expected <TOKEN>", "only if this is the token now")
+    .action(fence);
+}
+
+async function remove(name: string, sure: Sure, command: Command): Promise<void> {
+  await confirm(`This deletes the log ${name} with all its records, for good.`, sure);
+  await connect(command).timberline.log(name).delete();
+  await answer(command, { name, deleted: true }, () => `Deleted ${name}.`);
+}
+
+async function trim(name: string, before: number, sure: Sure, command: Command): Promise<void> {
+  await confirm(`This drops all records of ${name} before ${before}, for good.`, sure);
+  const changed = await connect(command).timberline.log(name).trim(before);
+  await answer(command, changed, ({ earliest }) => `${name} begins at ${earliest} now.`);
+}
+
+async function close(name: string, sure: Sure, command: Command): Promise<void> {
+  await confirm(`This closes ${name} for good: it never takes another record.`, sure);
+  const changed = await connect(command).timberline.log(name).close();
+  await answer(command, changed, ({ tail }) => `${name} is closed. It ends at ${tail}.`);
+}
+
+async function fence(
+  name: string,
+  token: string | undefined,
+  condition: { readonly expected?: string },
+  command: Command,
+): Promise<void> {
+  const changed = await connect(command)
+    .timberline.log(name)
+    .fence(token ?? null, condition);
+  const has = token === undefined ? "no fencing token" : `the fencing token ${token}`;
+  await answer(command, changed, () => `${name} has ${has} now.`);
+}
+
+/** A log for people. What is not set is left out. */
+function logText(log: LogCreated | LogDescription): string {
+  const records = log.tail - log.earliest;
+  const range = records === 0 ? "none" : `${records}, from ${log.earliest} to ${log.tail - 1}`;
+  const facts = {
+    log: log.name,
+    records: "bytes" in log ? `${range} (${size(log.bytes)})` : range,
+    created: time(log.createdAt),
+    changed: "timestamp" in log ? time(log.timestamp) : null,
+    restored:
+      "restored" in log && log.restored?.whole === false
+        ? "not whole yet: it takes no records. Run the same restore or import again, or delete it"
+        : null,
+    closed: log.closed ? "yes: no more records will come" : null,
+    keeps: retentionText(log.retention),
+    archives: archiveText(log.archive),
+    archived: log.archived > (log.fork?.start ?? log.earliest) ? `records before ${log.archived}` : null,
+    type: log.contentType,
+    "fencing token": log.fencingToken,
+    "fork of": log.fork && `${log.fork.source}, up to ${log.fork.start}`,
+    expires: log.expiresAt && time(log.expiresAt),
+    "time to live": log.ttlS && `${exactSpan(log.ttlS * 1_000)} after its last use`,
+  };
+  return pairs(
+    Object.fromEntries(Object.entries(facts).filter((fact): fact is [string, string] => Boolean(fact[1]))),
+  );
 }

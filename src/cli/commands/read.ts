@@ -1,11 +1,10 @@
 import type { Command } from "commander";
-import { type Position, readLines } from "../../client/reading.ts";
+import { Connection } from "../../client/connection.ts";
+import { type LinesPage, linesPage, type Position, readLines } from "../../client/reading.ts";
 import { connect } from "../connect.ts";
-import { formatOption, type OutputFormat, shown } from "../files/output-formats.ts";
-import { showProgress } from "../files/progress.ts";
-import { writeOut } from "../files/write-out.ts";
-import { isJson } from "../output.ts";
-import { position, whole } from "../values.ts";
+import { formatOption, type OutputFormat, shown, showProgress, writeOut } from "../files/write-out.ts";
+import { position, whole } from "../options.ts";
+import { endWithReader, isJson, say, write } from "../output.ts";
 
 interface ReadCommandOptions {
   readonly from: Position;
@@ -62,4 +61,64 @@ async function read(
   } finally {
     progress?.stop();
   }
+}
+
+interface TailOptions {
+  readonly lines: number;
+  readonly follow?: true;
+  readonly from?: Position;
+  readonly format: OutputFormat;
+}
+
+/** Each page waits this long for the next record, ms. */
+const waitMs = 30_000;
+
+/** `timberline tail`: the newest records, and those to come. */
+export function tailCommand(program: Command): void {
+  program
+    .command("tail")
+    .description("Show the newest records of a log, and with -f those that come, until it is closed.")
+    .argument("<log>", "the log")
+    .option("-n, --lines <N>", "how many records", whole(), 10)
+    .option("-f, --follow", "wait for more")
+    .option(
+      "--from <PLACE>",
+      "begin there instead: a sequence number, earliest, tail or time:2026-01-31T08:00Z",
+      position,
+    )
+    .addOption(formatOption())
+    .action(tail);
+}
+
+async function tail(
+  log: string,
+  { lines, follow, from = lines === 0 ? "tail" : { last: lines }, format }: TailOptions,
+  command: Command,
+): Promise<void> {
+  const { connection } = connect(command);
+  const path = `logs/${encodeURIComponent(log)}/records`;
+  if (follow === true) endWithReader();
+  const chosen = isJson(command) ? "json" : format;
+  const pages = follow === true ? followLines(connection, path, from) : readLines(connection, path, { from });
+  for await (const { records, closed } of pages) {
+    if (records.length > 0) await write(shown(records, chosen, process.stdout.isTTY));
+    if (follow === true && closed) say("The log is closed: no more records will come.");
+  }
+}
+
+/** The records from a place on, and those to come, until the log is closed. An outage may last as long as it likes. */
+export async function* followLines(
+  connection: Connection,
+  path: string,
+  from: Position,
+): AsyncGenerator<LinesPage> {
+  // The first page has all that was appended before. To wait for more, no replica needs to ask the leader.
+  let page = await linesPage(connection, path, { from });
+  const patient = new Connection({ ...connection.options, retryForMs: Number.POSITIVE_INFINITY });
+  patient.saw(connection.index);
+  while (!page.closed) {
+    yield page;
+    page = await linesPage(patient, path, { from: page.next, waitMs, consistency: "local" });
+  }
+  yield page;
 }

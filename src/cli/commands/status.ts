@@ -1,8 +1,15 @@
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
-import { healthOf, storageShare } from "../../wording/health.ts";
-import { connect } from "../connect.ts";
+import { isProblem } from "../../client/errors.ts";
+import { unreachable, workerLimitIn } from "../../client/failure.ts";
+import type { SubscriptionListed } from "../../client/subscription.ts";
+import { manifest } from "../../local/manifest.ts";
+import { type Health, healthOf, stoppedText, storageShare } from "../../wording/health.ts";
+import { elsewhere, misplacedText, permissionsText, signedPermissions } from "../../wording/settings.ts";
+import { span } from "../../wording/text.ts";
+import { type Client, connect } from "../connect.ts";
+import { exitCodes, Failure, sentenceOf } from "../failure.ts";
 import { answer, isJson, styled, table } from "../output.ts";
 
 /** How often the nodes are asked, ms. */
@@ -68,4 +75,167 @@ function roleOf({ state, role, part }: ClusterMember): string {
   if (state !== "started") return styled("red", state);
   const name = part === "learner" ? part : (role ?? state);
   return name === "leader" ? styled("green", name) : name;
+}
+
+const marks = { well: ["green", "ok"], warning: ["yellow", "look"], down: ["red", "wrong"] } as const;
+
+/** `timberline doctor`: what is wrong with a deployment. */
+export function doctorCommand(program: Command): void {
+  program
+    .command("doctor")
+    .description(
+      "Check a deployment: address, version, clock, token, nodes, regions and subscriptions. Changes nothing.",
+    )
+    .action(doctor);
+}
+
+async function doctor(_: object, command: Command): Promise<void> {
+  for await (const check of checksOf(connect(command), manifest().version)) {
+    await answer(command, check, checkText);
+    if (check.level === "down") process.exitCode = exitCodes.failed;
+  }
+}
+
+function checkText({ what, level, text }: Check): string {
+  const [colour, mark] = marks[level];
+  return `${styled(colour, mark.padEnd(5))}  ${what.padEnd(7)}  ${text}`;
+}
+
+/** One finding about a deployment, and what to do about it. */
+interface Check extends Health {
+  readonly what: string;
+}
+
+/** How far the server lets the clocks of those that sign tokens be off, ms. */
+const clockMsMax = 5_000;
+const answerMs = 10_000;
+
+/** Looks at a deployment from outside, and changes nothing. If nothing answers, there is only one finding. */
+export async function* checksOf(client: Client, version: string): AsyncGenerator<Check> {
+  const { url } = client.target;
+  const startedAt = performance.now();
+  try {
+    const service = await serviceAt(client);
+    const ms = Math.round(performance.now() - startedAt);
+    yield { what: "address", level: "well", text: `${url} answers in ${ms} ms.` };
+    yield versionCheck(service.version, version);
+    if (service.date !== null) yield clockCheck(Date.parse(service.date) - Date.now());
+  } catch (error) {
+    yield { what: "address", level: "down", text: sentenceOf(error) };
+    return;
+  }
+  yield* clusterChecks(client);
+}
+
+interface Service {
+  readonly version: string;
+  readonly date: string | null;
+}
+
+/** Asks the cheapest route, because the free plan gives a request 10 ms. Throws if it does not answer, or is something else. */
+async function serviceAt({ target: { url } }: Client): Promise<Service> {
+  const health = `${url.replace(/\/+$/, "")}/healthz`;
+  const response = await fetch(health, { signal: AbortSignal.timeout(answerMs) }).catch((error: unknown) => {
+    throw unreachable(url, error);
+  });
+  const limit = workerLimitIn({ status: response.status, text: await response.clone().text() });
+  if (limit !== null) throw new Failure(limit.detail);
+  const { name, version } = Object(await response.json().catch(() => null)) as {
+    readonly name?: string;
+    readonly version: string;
+  };
+  if (name === "timberline") return { version, date: response.headers.get("Date") };
+  throw new Failure(`${url} answers, but is not Timberline. Maybe the address lacks a path.`);
+}
+
+function versionCheck(theirs: string, own: string): Check {
+  if (theirs === own) return { what: "version", level: "well", text: `${own}, here and there.` };
+  const text = `It runs ${theirs}, and this program is ${own}. Deploy or install the newer one.`;
+  return { what: "version", level: "warning", text };
+}
+
+/** `aheadMs`: how far its clock is ahead. The header has whole seconds. */
+function clockCheck(aheadMs: number): Check {
+  if (Math.abs(aheadMs) <= clockMsMax)
+    return { what: "clock", level: "well", text: "This machine's clock is right." };
+  const way = aheadMs > 0 ? "slow" : "fast";
+  const text = `This machine's clock is ${span(Math.abs(aheadMs))} ${way}. Tokens that it makes may be refused: set it.`;
+  return { what: "clock", level: "warning", text };
+}
+
+/** All times in logs, and the ends of leases and logs, are those of the leader's clock. */
+function* leaderClockCheck({ leader, members }: ClusterStatus, now: number): Generator<Check> {
+  const { clock } = members.find(({ id }) => id === leader) ?? {};
+  if (clock === undefined) return;
+  const aheadMs = clock - now;
+  const isRight = Math.abs(aheadMs) <= clockMsMax;
+  const way = aheadMs > 0 ? "ahead of" : "behind";
+  const text = isRight
+    ? "The leader's clock agrees with this machine's."
+    : `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. If this one is right, logs get wrong times, and leases and logs end at the wrong time: let another node lead (\`timberline transfer\`).`;
+  yield { what: "leader", level: isRight ? "well" : "warning", text };
+}
+
+/** If the nodes don't serve, only the status is asked for, because that needs no leader: it must be quick then. */
+async function* clusterChecks({ target: { token }, timberline }: Client): AsyncGenerator<Check> {
+  const accepted: Check = { what: "token", level: "well", text: tokenText(token) };
+  try {
+    const status = await timberline.cluster().status();
+    yield accepted;
+    yield* leaderClockCheck(status, Date.now());
+    // Subscriptions have a finding of their own.
+    const health = healthOf({ ...status, stoppedSubscriptions: [] });
+    yield { what: "nodes", ...health };
+    yield regionCheck(status);
+    if (health.level !== "down") yield wakeCheck(await timberline.subscriptions());
+  } catch (error) {
+    if (isProblem(error, "forbidden")) {
+      yield accepted;
+      yield {
+        what: "nodes",
+        level: "warning",
+        text: "Not looked at: that needs a token for `read` on all logs.",
+      };
+    } else {
+      const what = isProblem(error, "unauthorized") ? "token" : "nodes";
+      yield { what, level: "down", text: sentenceOf(error) };
+    }
+  }
+}
+
+function tokenText(token: string | undefined): string {
+  if (token === undefined) return "It needs none: a cluster on this machine lets everyone do everything.";
+  const permissions = signedPermissions(token);
+  return permissions === null ? "It is an admin token: it may do everything." : permissionsText(permissions);
+}
+
+/** Whether subscriptions reach those that they wake. */
+function wakeCheck(subscriptions: readonly SubscriptionListed[]): Check {
+  const having = (wanted: string) =>
+    subscriptions.filter(({ status }) => status === wanted).map(({ id }) => id);
+  const [failed, stopped] = [having("failed"), having("stopped")];
+  if (failed.length + stopped.length === 0)
+    return { what: "wakes", level: "well", text: "No subscription fails." };
+  const text = [
+    ...(failed.length > 0 ? [`The last delivery or wake failed of ${failed.join(", ")}.`] : []),
+    ...(stopped.length > 0 ? [stoppedText(stopped)] : []),
+    "The Worker's log in Cloudflare's dashboard says why.",
+  ];
+  return { what: "wakes", level: "warning", text: text.join(" ") };
+}
+
+/** Two nodes in one region fail together. */
+function regionCheck({ members }: ClusterStatus): Check {
+  const regions = members.map(({ region }) => region);
+  const twice = regions.find((region, at) => regions.indexOf(region) !== at);
+  const misplaced = members.find(({ region }) => region in elsewhere);
+  if (misplaced !== undefined) {
+    const text = `${misplacedText(regions)} Choose its place yourself: \`timberline members replace ${misplaced.id} REGION\`.`;
+    return { what: "regions", level: "warning", text };
+  }
+  if (twice === undefined)
+    return { what: "regions", level: "well", text: `${regions.join(", ")}: one node in each.` };
+  const { id } = members[regions.lastIndexOf(twice)] ?? {};
+  const text = `Several nodes are in ${twice}, and may fail together. Move one: \`timberline members replace ${id} REGION\`.`;
+  return { what: "regions", level: "warning", text };
 }

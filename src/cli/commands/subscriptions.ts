@@ -6,10 +6,9 @@ import type {
   SubscriptionState,
 } from "../../client/subscription.ts";
 import { exactSpan } from "../../wording/text.ts";
-import { addYes, confirm, type Sure } from "../confirm.ts";
 import { connect } from "../connect.ts";
-import { answer, pairs, table } from "../output.ts";
-import { duration } from "../values.ts";
+import { duration } from "../options.ts";
+import { addYes, answer, confirm, pairs, type Sure, table } from "../output.ts";
 
 interface CreateOptions {
   readonly pattern?: string;

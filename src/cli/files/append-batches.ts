@@ -1,8 +1,35 @@
 import { appendBatch } from "../../client/appending.ts";
 import type { Connection } from "../../client/connection.ts";
 import { isProblem } from "../../client/errors.ts";
+import { readLines } from "../../client/reading.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import { Failure } from "../failure.ts";
-import { wasAppended } from "./earlier-run.ts";
+import { bytesIn, type Outgoing } from "./records.ts";
+
+/**
+ * Whether the log has these records from `start` on. Also true if the token may not read them, or they are trimmed: then nobody
+ * can tell.
+ */
+async function wasAppended(
+  records: readonly string[],
+  start: number,
+  { connection, log }: { readonly connection: Connection; readonly log: string },
+): Promise<boolean> {
+  const stored: string[] = [];
+  try {
+    const path = `logs/${encodeURIComponent(log)}/records`;
+    const range = { from: start, until: start + records.length };
+    for await (const page of readLines(connection, path, range)) stored.push(...page.records);
+  } catch (error) {
+    if (isProblem(error, "forbidden", "trimmed")) return true;
+    throw error;
+  }
+  return bytesOf(stored).equals(bytesOf(records));
+}
+
+function bytesOf(records: readonly string[]): Buffer {
+  return Buffer.concat(records.map(bytesIn));
+}
 
 export interface AppendTarget {
   readonly connection: Connection;
@@ -75,4 +102,32 @@ async function appendOnce(batch: readonly string[], seq: number, target: AppendT
     const { expectedSeq: start = null } = target;
     return { start, end: start === null ? null : start + batch.length, duplicate: true };
   }
+}
+
+/**
+ * Gathers records into batches. Full ones: the same records always give the same batches, so it is safe to send them
+ * again. `isLive`: no record waits for others that have not come yet.
+ */
+export async function* batchesOf(
+  groups: AsyncIterable<readonly Outgoing[]>,
+  isLive: boolean,
+): AsyncGenerator<readonly string[]> {
+  let batch: string[] = [];
+  let bytes = 0;
+  const take = (): readonly string[] => {
+    const taken = batch;
+    batch = [];
+    bytes = 0;
+    return taken;
+  };
+  for await (const group of groups) {
+    for (const record of group) {
+      const isFull = batch.length === BATCH_RECORDS_MAX || bytes + record.bytes > BATCH_BYTES_MAX;
+      if (isFull && batch.length > 0) yield take();
+      batch.push(record.text);
+      bytes += record.bytes;
+    }
+    if (isLive && batch.length > 0) yield take();
+  }
+  if (batch.length > 0) yield take();
 }

@@ -2,7 +2,56 @@ import { isUtf8 } from "node:buffer";
 import { hasLoneSurrogate, memberOf, repeatedIn, rootStart } from "../../http/json-scanner.ts";
 import { RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { Failure } from "../failure.ts";
-import { type Line, linesOf } from "./lines.ts";
+
+const lineFeed = 0x0a;
+
+/** One line of an input. */
+export interface Line {
+  /** Its bytes without the newline; a carriage return before it belongs to the line. */
+  readonly bytes: Buffer;
+  /** Counts from 1. */
+  readonly number: number;
+  /** False only for a last line without a newline. */
+  readonly isTerminated: boolean;
+}
+
+/**
+ * The lines of any bytes: those that each chunk completes. It needs memory only for a chunk and the longest line. Throws
+ * `Failure` for a line of more than `bytesMax` bytes, before all of it has been read.
+ */
+export async function* linesOf(
+  chunks: AsyncIterable<Buffer>,
+  bytesMax: number,
+): AsyncGenerator<readonly Line[]> {
+  let rest: Buffer[] = [];
+  let length = 0;
+  let number = 1;
+  const take = (part: Buffer): void => {
+    length += part.length;
+    if (length > bytesMax)
+      throw new Failure(`Line ${number} is longer than a record may be (${bytesMax} bytes).`);
+    rest.push(part);
+  };
+  const end = (isTerminated: boolean): Line => {
+    const line = { bytes: Buffer.concat(rest), number, isTerminated };
+    rest = [];
+    length = 0;
+    number += 1;
+    return line;
+  };
+  for await (const chunk of chunks) {
+    const lines: Line[] = [];
+    let start = 0;
+    for (let at = chunk.indexOf(lineFeed); at !== -1; at = chunk.indexOf(lineFeed, start)) {
+      take(chunk.subarray(start, at));
+      lines.push(end(true));
+      start = at + 1;
+    }
+    if (start < chunk.length) take(chunk.subarray(start));
+    yield lines;
+  }
+  if (length > 0) yield [end(false)];
+}
 
 /** What becomes a record: each line, each line as a JSON value, each line as `read --json` gives it, or a whole file. */
 export const inputFormats = ["lines", "json", "records", "file"] as const;
@@ -143,3 +192,7 @@ function tooLong(): Failure {
     `It has more than ${RECORD_BYTES_MAX - lineEndBytes} bytes, too many for one record. With --format lines each line is a record.`,
   );
 }
+
+/** `records`: lines of `export`, or of `read --json`. `kafka`: messages with their key, value, headers and time. */
+export const importFormats = ["records", "kafka"] as const;
+export type ImportFormat = (typeof importFormats)[number];

@@ -1,9 +1,15 @@
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { realpath, rename, rm, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { assertDirectoryOf } from "./directory-of.ts";
+import { Presets, SingleBar } from "cli-progress";
+import { Option } from "commander";
+import { visible, visibleLines } from "../../wording/text.ts";
+import { Failure } from "../failure.ts";
+import { say, styled } from "../output.ts";
+import { bytesIn } from "./records.ts";
 
 /** Writes to a file, or to the standard output. A file appears, or changes, only once all is there. */
 export async function writeOut(
@@ -37,4 +43,85 @@ async function replace(path: string, source: Readable): Promise<void> {
     await rm(partial, { force: true });
     throw error;
   }
+}
+
+/** How records are shown: their bytes as they were appended, with their place and time, or as JSON. */
+const outputFormats = ["text", "full", "json"] as const;
+export type OutputFormat = (typeof outputFormats)[number];
+
+export function formatOption(): Option {
+  return new Option(
+    "--format <FORMAT>",
+    "the bytes as they were appended, with place and time, or JSON (as --json)",
+  )
+    .choices(outputFormats)
+    .default("text");
+}
+
+/** Records, which come as lines of NDJSON. On a terminal their control characters are shown, and otherwise they stay as they are. */
+export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
+  if (format === "full") return Buffer.concat(lines.flatMap((line) => withPlace(line, isOnTerminal)));
+  const bytes = Buffer.concat(
+    lines.map((line) => (format === "json" ? Buffer.from(`${line}\n`) : bytesIn(line))),
+  );
+  return isOnTerminal ? Buffer.from(visibleLines(String(bytes))) : bytes;
+}
+
+function withPlace(line: string, isOnTerminal: boolean): readonly Buffer[] {
+  const { seq, timestamp, headers } = JSON.parse(line) as {
+    readonly seq: number;
+    readonly timestamp: number;
+    readonly headers: Readonly<Record<string, string>>;
+  };
+  const named = Object.entries(headers).map(([name, value]) => ` ${name}=${value}`);
+  const place = styled("dim", visible(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`));
+  const bytes = shown([line], "text", isOnTerminal);
+  const end = bytes.at(-1) === 0x0a ? "" : "\n";
+  return [Buffer.from(`${place}  `), bytes, Buffer.from(end)];
+}
+
+const plainLineMs = 5_000;
+
+/** Shows how far something is, on standard error: a bar on a terminal, otherwise a line now and then. */
+export interface Progress {
+  update(done: number, total: number): void;
+  stop(): void;
+}
+
+export function showProgress(verb: string, unit = "records"): Progress {
+  return process.stderr.isTTY ? barProgress(verb, unit) : plainProgress(verb, unit);
+}
+
+function barProgress(verb: string, unit: string): Progress {
+  const format = `${verb} {bar} {percentage}% | {value}/{total} ${unit} | {eta_formatted} left`;
+  // The bar changes nothing of the terminal, and takes no signals: so Ctrl-C ends the program as always.
+  const terminal = { stream: process.stderr, linewrap: true, gracefulExit: false };
+  const bar = new SingleBar({ format, ...terminal }, Presets.shades_classic);
+  return {
+    update(done, total) {
+      if (!bar.isActive) bar.start(total, done);
+      bar.setTotal(total);
+      bar.update(done);
+    },
+    stop: () => bar.stop(),
+  };
+}
+
+function plainProgress(verb: string, unit: string): Progress {
+  let shownAt = performance.now();
+  return {
+    update(done, total) {
+      if (performance.now() - shownAt < plainLineMs) return;
+      shownAt = performance.now();
+      say(`${verb} ${done}/${total} ${unit}`);
+    },
+    stop: () => undefined,
+  };
+}
+
+/** Throws `Failure` if a new file can't be at `path`, because its directory is missing. */
+export async function assertDirectoryOf(path: string): Promise<void> {
+  const directory = dirname(path);
+  const found = await stat(directory).catch(() => null);
+  if (!found?.isDirectory()) throw new Failure(`There is no directory ${directory}.`);
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { pause } from "../../client/pause.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import { span } from "../../wording/text.ts";
-import type { Work } from "../cost/prices.ts";
+import type { Work } from "../cost.ts";
 
 /** The codes by which Cloudflare's API says that a Worker or a subdomain does not exist. */
 const notFoundCodes = [10_007, 10_090];

@@ -5,14 +5,11 @@ import { backoffMs, pause, within } from "../../client/pause.ts";
 import { compatibilityDate } from "../../local/manifest.ts";
 import { bearer } from "../../local/requests.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
-import type { Work } from "../cost/prices.ts";
-import { describeError } from "../describe-error.ts";
-import { Failure } from "../failure.ts";
+import type { Work } from "../cost.ts";
+import { describeError, Failure } from "../failure.ts";
 import { say } from "../output.ts";
 import { Account } from "./account.ts";
-import type { Secrets } from "./report.ts";
-import type { Stage, TrialWorker } from "./stage.ts";
-import { findTool, howToInstall, runTool } from "./tools.ts";
+import { findTool, howToInstall, runTool, type Secrets, type Stage, type TrialWorker } from "./stage.ts";
 
 const wranglerTimeoutMs = 300_000;
 const removalAttempts = 3;

@@ -2,16 +2,21 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { confirm, type Sure } from "../confirm.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { answer, say, table } from "../output.ts";
+import { compatibilityDate } from "../../local/manifest.ts";
+import { Platform } from "../../local/requests.ts";
+import { type Runtime, startRuntime } from "../../local/runtime.ts";
+import { trialObjects } from "../../rehearsal/protocol.ts";
+import { freeDay } from "../../strict/rules.ts";
+import { rounded, span } from "../../wording/text.ts";
+import { fullPriceOf, prices, rowsOfEntry, type Work } from "../cost.ts";
+import { exitCodes } from "../failure.ts";
+import { answer, confirm, type Sure, say, table } from "../output.ts";
 import { CloudflareStage } from "./cloudflare-stage.ts";
-import { estimateText } from "./estimate.ts";
-import { LocalStage } from "./local-stage.ts";
 import { rehearse } from "./rehearsal.ts";
-import { type Finding, reportText, Secrets } from "./report.ts";
-import type { Plan, Stage } from "./stage.ts";
+import { type Finding, type Plan, reportText, Secrets, type Stage, type TrialWorker } from "./stage.ts";
+import { steadyWork } from "./steady-load.ts";
 import { findSuite, suiteAdvice } from "./suite.ts";
+import { throughputAppends } from "./timings.ts";
 
 export interface RehearseOptions extends Plan, Sure {
   readonly local?: true;
@@ -78,4 +83,73 @@ class Interruption {
     say("Interrupted. Please wait until the trial cluster is removed.");
     this.#stop.abort();
   }
+}
+
+/** The trial Worker under the strict runtime. Unlike a usual local cluster, it has the variables of production. */
+export class LocalStage implements Stage {
+  readonly title = "On one machine, under the strict runtime";
+  readonly #directory: string;
+  #runtime: Runtime | null = null;
+  #platform: Platform | null = null;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  async open({ script, vars, token }: TrialWorker): Promise<string> {
+    this.#runtime = await startRuntime({
+      name: "rehearsal",
+      script,
+      compatibilityDate,
+      objects: trialObjects,
+      vars: { ...vars, ADMIN_TOKEN: token },
+      data: join(this.#directory, "data"),
+      port: 0,
+      onLog: ({ message }) => say(message),
+    });
+    this.#platform = new Platform(this.#runtime.url, token);
+    return this.#runtime.url;
+  }
+
+  async billed(): Promise<Work> {
+    if (this.#platform === null) throw new Error("The trial cluster has not started.");
+    const { requests, rowsWritten, activeS } = await this.#platform.usage();
+    return { requests, rows: rowsWritten, activeS };
+  }
+
+  async close(): Promise<void> {
+    await this.#runtime?.stop();
+  }
+}
+
+/** The work of one node for the whole public suite and the short steps: a local count, rounded up. */
+const restOfNode = { requests: 6_000, rows: 9_000 };
+
+/** The time of all steps but the steady load, ms. */
+const restMs = 900_000;
+
+/** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */
+function estimatedWork(plan: Plan): Work {
+  const nodes = plan.regions.length;
+  const steady = steadyWork(plan, 0);
+  const appends = throughputAppends(plan);
+  return {
+    requests: steady.requests + nodes * (appends + restOfNode.requests),
+    rows: steady.rows + nodes * (appends * rowsOfEntry + restOfNode.rows),
+    activeS: (nodes * (plan.time + restMs)) / 1_000,
+  };
+}
+
+/** What a rehearsal will cost, for the person who must agree. */
+export function estimateText(plan: Plan): string {
+  const work = estimatedWork(plan);
+  const price = fullPriceOf(work) + work.requests * prices.workerRequests.each;
+  const share = Math.ceil(100 * Math.max(work.requests / freeDay.requests, work.rows / freeDay.rowsWritten));
+  const about = (amount: number): string => rounded(Math.ceil(amount / 1_000) * 1_000);
+  return [
+    `It takes about ${span(plan.time + restMs)}, ${about(work.requests)} requests and ${about(work.rows)} rows written.`,
+    `On the paid plan that costs about $${(Math.ceil(price * 100) / 100).toFixed(2)}, or nothing if your month still includes it.`,
+    `On the free plan it is ${share} % of a day. Beyond 100 %, ALL Durable Objects of the account fail until 00:00 UTC.`,
+    "A lower --writers or --time needs less.",
+  ].join("\n");
 }

@@ -2,12 +2,10 @@ import type { LogRecord } from "../../client/codec.ts";
 import { pause } from "../../client/pause.ts";
 import { recordBytes } from "../../rehearsal/protocol.ts";
 import { count, rounded, span } from "../../wording/text.ts";
-import { workOf } from "../cost/model.ts";
-import { fullPriceOf, type Work } from "../cost/prices.ts";
+import { fullPriceOf, type Work, workOf } from "../cost.ts";
 import { sentenceOf } from "../failure.ts";
-import { steadily } from "../steadily.ts";
-import { checked, type Finding, measured } from "./report.ts";
-import type { Plan, Trial } from "./stage.ts";
+import { steadily } from "../measure.ts";
+import { checked, type Finding, measured, type Plan, type Trial } from "./stage.ts";
 
 const appendsPerS = 4;
 

@@ -3,9 +3,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { extname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { checked, type Finding, notRun } from "./report.ts";
-import type { Trial } from "./stage.ts";
-import { findTool, howToInstall, runTool } from "./tools.ts";
+import { checked, type Finding, findTool, howToInstall, notRun, runTool, type Trial } from "./stage.ts";
 
 const suiteName = "@durable-streams/server-conformance-tests";
 const what = "public suite";

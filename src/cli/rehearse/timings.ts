@@ -4,8 +4,7 @@ import { bearer } from "../../local/requests.ts";
 import { type Act, type ProbeOrder, perform, probedLog, trialPaths } from "../../rehearsal/protocol.ts";
 import { count, rounded, span } from "../../wording/text.ts";
 import { type Measured, measure } from "../measure.ts";
-import { checked, type Finding, measured } from "./report.ts";
-import type { Plan, Trial } from "./stage.ts";
+import { checked, type Finding, measured, type Plan, type Trial } from "./stage.ts";
 import { collect, differenceOf, type Entry } from "./steady-load.ts";
 
 /** Each latency is the median of this many requests. */

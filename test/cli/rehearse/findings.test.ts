@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Account } from "../../../src/cli/rehearse/account.ts";
-import { estimateText } from "../../../src/cli/rehearse/estimate.ts";
+import { estimateText } from "../../../src/cli/rehearse/run.ts";
 import { differenceOf } from "../../../src/cli/rehearse/steady-load.ts";
 import { suiteFinding } from "../../../src/cli/rehearse/suite.ts";
 import { throughputText } from "../../../src/cli/rehearse/timings.ts";

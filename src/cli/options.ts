@@ -1,6 +1,32 @@
-import { InvalidArgumentError } from "commander";
+import { text } from "node:stream/consumers";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Position } from "../client/reading.ts";
 import { instantOf } from "../http/instant.ts";
+import { Failure } from "./failure.ts";
+
+/** Options of every command. */
+export interface GlobalOptions {
+  readonly url?: string;
+  readonly cluster?: string;
+  readonly context?: string;
+  readonly json?: true;
+}
+
+/** Adds them to the program. They may stand before and after the name of a command. */
+export function addGlobalOptions(program: Command): void {
+  program
+    .option("--url <URL>", "the address of the cluster (or TIMBERLINE_URL)", address)
+    .addOption(new Option("--context <NAME>", "a cluster that `context add` has noted").conflicts("url"))
+    .option("--cluster <NAME>", "one of the clusters at that address (default: main)", name)
+    .option("--json", "answer in JSON, for programs");
+}
+
+/** Refused here, because a wrong address looks like a cluster that does not answer. */
+export function address(text: string): string {
+  const url = URL.parse(text);
+  if (url?.protocol === "http:" || url?.protocol === "https:") return text;
+  throw new InvalidArgumentError("It begins with http:// or https://.");
+}
 
 /** Reads a whole number. */
 export function whole(min = 0, max: number = Number.MAX_SAFE_INTEGER): (text: string) => number {
@@ -45,4 +71,18 @@ export function position(text: string): Position {
   throw new InvalidArgumentError(
     "It is a sequence number, earliest, tail, -N for the last N records, or time:2026-01-31T08:00Z.",
   );
+}
+
+/**
+ * A secret from the standard input if that is asked for, otherwise from the environment. Never from an argument, which other
+ * users of the machine can see, and which stays in the shell's history.
+ */
+export async function secretFrom(
+  variable: string | undefined,
+  isInput: true | undefined,
+): Promise<string | undefined> {
+  if (isInput !== true) return variable || undefined;
+  const secret = (await text(process.stdin)).trim();
+  if (secret === "") throw new Failure("The standard input is empty: there is no secret in it.");
+  return secret;
 }

@@ -1,0 +1,93 @@
+import { execSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
+
+const TEMPLATE = fileURLToPath(new URL("../../templates/project", import.meta.url));
+
+/** Writes a project that deploys into a directory. Throws, and writes nothing, if one of its files exists. */
+export function makeProject(directory: string): void {
+  const source = packageSource();
+  const values = {
+    ...manifest().devDependencies,
+    hono: honoRanges().newest,
+    name: workerName(directory),
+    timberline: source.spec,
+    compatibilityDate,
+  };
+  const files = readdirSync(TEMPLATE).map((name) => ({
+    // npm leaves a .gitignore out of a package, so it has another name there.
+    path: join(directory, name.replace(/^_/, ".")),
+    text: filled(readFileSync(join(TEMPLATE, name), "utf8"), values),
+  }));
+  const existing = files.filter(({ path }) => existsSync(path)).map(({ path }) => path);
+  if (existing.length > 0)
+    throw new Error(`Nothing was written, because these exist: ${existing.join(", ")}`);
+  mkdirSync(directory, { recursive: true });
+  for (const { path, text } of files) writeFileSync(path, text, { flag: "wx" });
+  source.prepare(directory);
+}
+
+/** The text with a value in place of each `{{name}}`, which may be in a string of JSON. */
+function filled(text: string, values: Readonly<Record<string, string>>): string {
+  return Object.entries(values).reduce(
+    (done, [name, value]) => done.replaceAll(`{{${name}}}`, () => JSON.stringify(value).slice(1, -1)),
+    text,
+  );
+}
+
+/** The directory's name, as far as Cloudflare allows it for a Worker. */
+function workerName(directory: string): string {
+  const words = basename(resolve(directory))
+    .toLowerCase()
+    .match(/[a-z0-9]+/g) ?? ["timberline"];
+  return words.join("-").slice(0, 54);
+}
+
+const ROOT = resolve(fileURLToPath(new URL("../..", import.meta.url)));
+
+/** What npm notes in `node_modules` about each package. */
+interface Installed {
+  readonly packages: Readonly<Record<string, { readonly resolved?: string }>>;
+}
+
+/** Where another project gets this package from. */
+export interface PackageSource {
+  /** For its `package.json`. */
+  readonly spec: string;
+  /** Puts what the spec needs into the project's directory. */
+  readonly prepare: (directory: string) => void;
+}
+
+/** A registry, by the package's version; or, if it was not installed from one, an archive in the project. */
+function packageSource(): PackageSource {
+  const { version } = manifest();
+  if (isFromRegistry()) return { spec: `^${version}`, prepare: () => undefined };
+  return { spec: `file:timberline-${version}.tgz`, prepare: pack };
+}
+
+/**
+ * A link to the folder would not do: the package would then use the dependencies of that folder, and a Worker with two copies of
+ * Hono does not type-check where it mounts the API. Nothing is built, because programs may use the present build.
+ */
+function pack(directory: string): void {
+  const env = { ...process.env, npm_config_pack_destination: resolve(directory) };
+  execSync("npm pack --ignore-scripts --silent", { cwd: ROOT, env, stdio: ["ignore", "ignore", "inherit"] });
+}
+
+function isFromRegistry(): boolean {
+  const modules = dirname(ROOT);
+  if (basename(modules) !== "node_modules") return false;
+  const { resolved = "" } = installed(modules)[`node_modules/${basename(ROOT)}`] ?? {};
+  return !resolved.startsWith("file:");
+}
+
+/** Empty if another program than npm has installed the packages. */
+function installed(modules: string): Installed["packages"] {
+  try {
+    return (JSON.parse(readFileSync(join(modules, ".package-lock.json"), "utf8")) as Installed).packages;
+  } catch {
+    return {};
+  }
+}
