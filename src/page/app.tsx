@@ -1,14 +1,19 @@
+import type { ComponentType, TargetedSubmitEvent } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { useAddress } from "./address.ts";
-import { useAttended } from "./attention.ts";
-import { ClusterChoice, clusterInAddress } from "./cluster-choice.tsx";
 import { ClusterWatch, Verdict } from "./cluster-now.tsx";
-import { DialogHost } from "./dialog.tsx";
-import { LoadedView } from "./loaded-view.tsx";
+import { useAnswer, useAttended } from "./hooks.ts";
 import { watchMs } from "./paces.ts";
-import { connect, keepToken, keptToken, SessionProvider } from "./session.ts";
-import { TokenForm } from "./token-form.tsx";
-import { views } from "./views.ts";
+import {
+  connect,
+  keepToken,
+  keptToken,
+  SessionProvider,
+  useAddress,
+  useTimberline,
+  type View,
+  type ViewProps,
+} from "./session.ts";
+import { DialogHost } from "./widgets.tsx";
 
 /** The frame: the navigation, and below it one view, or the question for a token. */
 export function App() {
@@ -89,3 +94,103 @@ export function App() {
     </SessionProvider>
   );
 }
+
+/** The cluster that the address names: `?cluster=eu`. */
+const clusterInAddress = (): string => new URLSearchParams(location.search).get("cluster") ?? "main";
+
+interface ClusterChoiceProps {
+  readonly chosen: string;
+  readonly onChoose: (cluster: string) => void;
+}
+
+/** Chooses the cluster that the page shows, if there are several. */
+function ClusterChoice({ chosen, onChoose }: ClusterChoiceProps) {
+  const client = useTimberline();
+  const { value = [] } = useAnswer((signal) => client.clusters({ signal }), client);
+  if (value.length < 2) return null;
+  const choose = (cluster: string): void => {
+    history.replaceState(null, "", `?${new URLSearchParams({ cluster })}${location.hash}`);
+    onChoose(cluster);
+  };
+  return (
+    <select aria-label="Cluster" value={chosen} onChange={({ currentTarget }) => choose(currentTarget.value)}>
+      {value.map(({ name }) => (
+        <option key={name}>{name}</option>
+      ))}
+    </select>
+  );
+}
+
+/** A view, once its script is there. */
+function LoadedView({ view, rest }: ViewProps & { readonly view: View }) {
+  const [loaded, setLoaded] = useState<{ readonly Component: ComponentType<ViewProps> } | "failed" | null>(
+    null,
+  );
+  useEffect(() => {
+    view.load().then(
+      (Component) => setLoaded({ Component }),
+      () => setLoaded("failed"),
+    );
+  }, [view]);
+  if (loaded === null) return null;
+  if (loaded !== "failed") return <loaded.Component rest={rest} />;
+  return (
+    <p role="alert" class="notice bad">
+      This part of the page could not be loaded. There may be a new version:{" "}
+      <button type="button" onClick={() => location.reload()}>
+        Load the page again
+      </button>
+    </p>
+  );
+}
+
+interface TokenFormProps {
+  /** Why the server refused the last request. */
+  readonly reason: string;
+  readonly hadToken: boolean;
+  readonly onEnter: (token: string, isKept: boolean) => void;
+}
+
+/** Asks for a token, where authorization is on. */
+function TokenForm({ reason, hadToken, onEnter }: TokenFormProps) {
+  const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget);
+    onEnter(String(form.get("token")).trim(), form.has("keep"));
+  };
+  return (
+    <form class="card token" onSubmit={submit}>
+      <h1>{hadToken ? "This token does not work" : "This cluster asks for a token"}</h1>
+      <p>{reason}</p>
+      <label>
+        Token
+        <input name="token" type="password" required autocomplete="off" spellcheck={false} autofocus />
+      </label>
+      <label class="check">
+        <input name="keep" type="checkbox" /> Keep it until this tab is closed
+      </label>
+      <button type="submit" class="primary">
+        Continue
+      </button>
+    </form>
+  );
+}
+
+/** In the order of the navigation. The first one is shown at first. */
+const views: readonly [View, ...View[]] = [
+  {
+    name: "cluster",
+    title: "Cluster",
+    load: async () => (await import("./cluster/cluster-view.tsx")).ClusterView,
+  },
+  { name: "logs", title: "Logs", load: async () => (await import("./logs/logs.tsx")).Logs },
+  { name: "rates", title: "Rates", load: async () => (await import("./rates/rates.tsx")).Rates },
+  { name: "tenants", title: "Tenants", load: async () => (await import("./tenants.tsx")).Tenants },
+  {
+    name: "incidents",
+    title: "Incidents",
+    isPublic: true,
+    isAside: true,
+    load: async () => (await import("./incidents/incidents.tsx")).Incidents,
+  },
+];

@@ -2,9 +2,8 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { healthOf, lacksMajority } from "../wording/health.ts";
-import { usePace } from "./attention.ts";
+import { type Asked, useAnswer, usePace } from "./hooks.ts";
 import { useTimberline } from "./session.ts";
-import { type Asked, useAnswer } from "./use-answer.ts";
 
 /** How long a node may take to say how it is, ms. One that takes longer counts as silent. */
 const nodeMs = 3_000;

@@ -1,9 +1,8 @@
-import { createContext } from "preact";
-import { useContext } from "preact/hooks";
-import { isProblem } from "../client/errors.ts";
+import { type ComponentType, createContext } from "preact";
+import { useContext, useEffect, useState } from "preact/hooks";
+import { isProblem, TimberlineError } from "../client/errors.ts";
 import { Timberline } from "../client/timberline.ts";
 import { signedPermissions } from "../wording/settings.ts";
-import { messageOf } from "./message-of.ts";
 
 /** The page is part of the API that it shows, wherever that is: its files are at `page/`. */
 export const url = new URL("..", import.meta.url);
@@ -83,3 +82,48 @@ export function useAllows(): (action: "append" | "admin", log?: string) => boole
 
 /** The prefix of the token. Empty if it is for all logs, or if only the server knows. */
 export const usePrefix = (): string => signedPermissions(useSession().token ?? "")?.prefix ?? "";
+
+/** What went wrong, in the words of the server if it has said it. */
+export function messageOf(error: unknown): string {
+  if (error instanceof TimberlineError) return error.problem.detail;
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** The parts of the address within the page: `["logs", "a/b"]` for `#/logs/a%2Fb`. */
+export function useAddress(): readonly string[] {
+  const [hash, setHash] = useState(location.hash);
+  useEffect(() => {
+    const follow = (): void => setHash(location.hash);
+    addEventListener("hashchange", follow);
+    return () => removeEventListener("hashchange", follow);
+  }, []);
+  return hash.replace(/^#\/?/, "").split("/").map(decoded);
+}
+
+/** The address may have been typed. */
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
+/** The address of a log. Its name may contain anything. */
+export const logAddress = (name: string): string => `#/logs/${encodeURIComponent(name)}`;
+
+export interface ViewProps {
+  /** What follows the view's own part of the address: `orders` in `#/logs/orders`; `""`: nothing. */
+  readonly rest: string;
+}
+
+/** A part of the page, at `#/NAME`. Its script is loaded when it is first shown. */
+export interface View {
+  readonly name: string;
+  readonly title: string;
+  /** It asks the cluster for nothing, so it is also there without a token. */
+  readonly isPublic?: true;
+  /** It is not in the navigation: others link to it. */
+  readonly isAside?: true;
+  readonly load: () => Promise<ComponentType<ViewProps>>;
+}

@@ -1,10 +1,9 @@
 import { useState } from "preact/hooks";
 import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
 import { tenantColumns, tenantName } from "../wording/settings.ts";
-import { type Change, ChangeButton } from "./dialog.tsx";
-import { Failure } from "./failure.tsx";
+import { useAnswer } from "./hooks.ts";
 import { useAllows, usePrefix, useTimberline } from "./session.ts";
-import { useAnswer } from "./use-answer.ts";
+import { type Change, ChangeButton, Failure } from "./widgets.tsx";
 
 /** Rows of the table. Any other tenant can be looked up. */
 const shownMax = 100;

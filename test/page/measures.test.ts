@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { measures } from "../../src/page/rates/measures.ts";
-import { Reading } from "../../src/page/rates/reading.ts";
+import { measures, Reading } from "../../src/page/rates/measures.ts";
 
 /** The metrics of a member: a number for each name, which may have more labels. */
 const member = (node: number, values: Readonly<Record<string, number>>): string =>

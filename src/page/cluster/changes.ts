@@ -1,5 +1,5 @@
 import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
-import type { Look } from "../use-history.ts";
+import type { Look } from "../hooks.ts";
 
 const minuteMs = 60_000;
 

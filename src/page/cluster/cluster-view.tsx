@@ -1,12 +1,10 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
 import { useClusterNow, Verdict } from "../cluster-now.tsx";
-import { Failure } from "../failure.tsx";
-import { Time } from "../time.tsx";
-import { type Histories, type Look, useHistory } from "../use-history.ts";
+import { type Histories, type Look, useHistory } from "../hooks.ts";
+import { Failure, Time } from "../widgets.tsx";
 import { changesBetween, withElections } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
-import { Members } from "./members.tsx";
-import { type Paces, withPaces } from "./paces.ts";
+import { Members, type Paces, withPaces } from "./members.tsx";
 import { WorldMap } from "./world-map.tsx";
 
 interface Change {

@@ -4,9 +4,8 @@ import { toleranceText } from "../../wording/health.ts";
 import { elsewhere, places } from "../../wording/settings.ts";
 import { count } from "../../wording/text.ts";
 import { useClusterNow } from "../cluster-now.tsx";
-import { ChangeButton } from "../dialog.tsx";
-import { Menu } from "../menu.tsx";
 import { useAllows, useTimberline } from "../session.ts";
+import { ChangeButton, Menu } from "../widgets.tsx";
 
 interface ChangeProps {
   readonly status: ClusterStatus;

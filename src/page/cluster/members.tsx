@@ -2,10 +2,8 @@ import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-
 import { storageShare } from "../../wording/health.ts";
 import { places } from "../../wording/settings.ts";
 import { size } from "../../wording/text.ts";
+import type { Look } from "../hooks.ts";
 import { MemberActions } from "./member-actions.tsx";
-import { roundTripOf, stateOf } from "./member-state.ts";
-import type { Paces } from "./paces.ts";
-import { Sparkline } from "./sparkline.tsx";
 
 interface MembersProps {
   readonly status: ClusterStatus;
@@ -77,4 +75,81 @@ function Storage({ of: member }: { readonly of: ClusterMember }) {
 function roleOf({ role, part }: ClusterMember) {
   if (role === "leader") return <strong>leader</strong>;
   return part === "learner" ? "learner" : role;
+}
+
+interface MemberState {
+  readonly level: "well" | "warning" | "bad";
+  readonly text: string;
+}
+
+/** How far it is from the leader; undefined: that is not known, or it is the leader. */
+export function roundTripOf({ state, roundTripMs }: ClusterMember): string | undefined {
+  if (roundTripMs === undefined || state !== "started") return undefined;
+  return roundTripMs < 1 ? "< 1 ms" : `${roundTripMs} ms`;
+}
+
+/** What a person needs to know of a member: what is wrong, if something is. */
+export function stateOf({
+  state,
+  part,
+  asleep,
+  corruptEntries = 0,
+  damagedRows = 0,
+}: ClusterMember): MemberState {
+  if (state === "unreachable") return { level: "bad", text: "does not answer" };
+  if (state === "absent") return { level: "bad", text: "has no storage" };
+  if (state === "prepared") return { level: "warning", text: "waits for the others to begin" };
+  if (part === "learner") return { level: "warning", text: "receives the log" };
+  if (part === "outgoing") return { level: "warning", text: "is leaving" };
+  if (damagedRows > 0) return { level: "warning", text: "has damaged rows" };
+  if (corruptEntries > 0) return { level: "warning", text: "had damaged entries" };
+  return { level: "well", text: asleep === true ? "asleep" : "awake" };
+}
+
+/** Entries a second that each member wrote, by id, at one time. A member that did not answer is not there. */
+export type Paces = ReadonlyMap<number, number>;
+
+/** How many are kept: about two minutes. */
+const pacesMax = 120;
+
+/** Adds how fast each member went between two looks. */
+export function withPaces(
+  paces: readonly Paces[],
+  before: Look<ClusterStatus>,
+  now: Look<ClusterStatus>,
+): readonly Paces[] {
+  const seconds = (now.at - before.at) / 1_000;
+  const earlier = new Map(before.value.members.map(({ id, lastIndex }) => [id, lastIndex]));
+  const known = now.value.members.flatMap(({ id, lastIndex: to }): [number, number][] => {
+    const from = earlier.get(id);
+    // An election may remove entries.
+    return from === undefined || to === undefined ? [] : [[id, Math.max(0, to - from) / seconds]];
+  });
+  return [...paces, new Map(known)].slice(-pacesMax);
+}
+
+interface SparklineProps {
+  /** From old to new; null: not known, so the line has a gap. */
+  readonly values: readonly (number | null)[];
+  /** What reaches the top. */
+  readonly max: number;
+}
+
+const [width, height] = [64, 16];
+/** With fewer values its left side is empty. */
+const valuesMin = 30;
+
+/** A line without words: the number beside it has them. */
+function Sparkline({ values, max }: SparklineProps) {
+  const apart = width / (Math.max(valuesMin, values.length) - 1);
+  const points = values.map((value, at) => {
+    if (value === null) return "";
+    const isFirst = (values[at - 1] ?? null) === null;
+    return `${isFirst ? "M" : "L"}${(width - (values.length - 1 - at) * apart).toFixed(1)} ${(height - 1 - (height - 2) * (value / max)).toFixed(1)}`;
+  });
+  return (
+    <svg class="sparkline" viewBox={`0 0 ${width} ${height}`} aria-hidden="true">
+      <path d={points.join("")} />
+    </svg>
+  );
 }

@@ -1,6 +1,52 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { land, north, step, west } from "./land.ts";
-import { roundTripOf, stateOf } from "./member-state.ts";
+import { roundTripOf, stateOf } from "./members.tsx";
+
+/**
+ * The land of the earth, from Natural Earth (public domain): a row for each 4° of latitude, from 74° north, and a column for
+ * each 4° of longitude, from 178° west.
+ */
+const land = `
+              ##     #         #########                   #       ######
+    #####   #   ######  ####   ########           ###         #######################
+   #############################################      #
+    ##################   ##      #            ### #######################################
+           ###########    ###                   #  #############################    ##
+            ############ ######             #  # ##############################     #
+             ###############                 ###################################
+              ###############                ############ #####################
+              ##############               ###  # ## # ## ####################
+              ############                 ##   # # ##### ################# #
+               ###########                 #####      #####################   #
+                 ###### #                  ############## #################
+                  ###                    ################# ################
+                   ##    #               ############# #####  ###########
+                   ####     #            ##################    ###   ###   #
+                      ##                 ############## #       #     ##   #
+                          ###            #################      #      #
+                          #####           ### ###########             #
+                         #######               #########                 #
+                         #########             ########               #  #    ##
+                         ###########            #######                #        ###
+                         ###########            #######                           #
+                          #########             #######  #                   ## #
+                           ########             ######  #                   ######       #
+                           ########              #####  #                 ########    #
+                           ######                ####                    ##########
+                           #####                 ####                     #########
+                           #####                  #                       #    ####
+                           ####                                                 ##       #
+                          ###                                                    #      #
+                          ##                                                           #
+                          ##
+                           #
+`
+  .split("\n")
+  .slice(1, -1);
+
+/** Degrees between two rows, and two columns. */
+const step = 4;
+const north = 74;
+const west = -178;
 
 /** About where the platform's data centres of each region are: longitude and latitude. */
 const places: Readonly<Record<Region, readonly [number, number]>> = {

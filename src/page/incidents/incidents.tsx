@@ -1,5 +1,5 @@
 import { useEffect } from "preact/hooks";
-import type { ViewProps } from "../view.ts";
+import type { ViewProps } from "../session.ts";
 
 /** `docs/guides/incidents.md` as HTML. `scripts/build-page.ts` puts it in here. */
 declare const INCIDENTS: string;

@@ -4,7 +4,7 @@ import type { AppendOptions } from "../../client/appending.ts";
 import type { RecordInput } from "../../client/codec.ts";
 import type { Log } from "../../client/log.ts";
 import { useClusterNow } from "../cluster-now.tsx";
-import { Failure } from "../failure.tsx";
+import { Failure } from "../widgets.tsx";
 
 /** What became of the last append; null: there was none, or it is not over. */
 type Outcome = { readonly seq: number } | { readonly error: unknown } | null;

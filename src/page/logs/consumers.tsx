@@ -1,10 +1,8 @@
 import type { Log } from "../../client/log.ts";
 import { trimmedText } from "../../wording/settings.ts";
-import { type Change, ChangeButton } from "../dialog.tsx";
-import { Failure } from "../failure.tsx";
+import { useAnswer } from "../hooks.ts";
 import { useAllows } from "../session.ts";
-import { Time } from "../time.tsx";
-import { useAnswer } from "../use-answer.ts";
+import { type Change, ChangeButton, Failure, Time } from "../widgets.tsx";
 
 /** How often they are asked for, ms. It wakes no node. */
 const everyMs = 5_000;

@@ -1,19 +1,16 @@
 import type { ComponentChildren } from "preact";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
+import type { Timberline } from "../../client/timberline.ts";
 import { retentionText } from "../../wording/settings.ts";
 import { exactSpan, size } from "../../wording/text.ts";
-import { Failure } from "../failure.tsx";
-import { useAllows, useTimberline } from "../session.ts";
-import { Time } from "../time.tsx";
-import { useAnswer } from "../use-answer.ts";
+import { useAnswer } from "../hooks.ts";
+import { logAddress, useAllows, useTimberline } from "../session.ts";
+import { Failure, Time } from "../widgets.tsx";
 import { AppendForm } from "./append-form.tsx";
 import { Consumers } from "./consumers.tsx";
-import { Forks } from "./forks.tsx";
 import { LogActions } from "./log-actions.tsx";
-import { LogName } from "./log-name.tsx";
-import { RecordsPane } from "./records-pane.tsx";
-import { type Reading, useRecords } from "./use-records.ts";
+import { type Reading, RecordsPane, useRecords } from "./records-pane.tsx";
 
 /** How often the facts of the log are asked for, ms. */
 const everyMs = 2_000;
@@ -116,5 +113,89 @@ function Fact({ name, children }: { readonly name: string; readonly children: Co
       <dt>{name}</dt>
       <dd>{children}</dd>
     </div>
+  );
+}
+
+/** More forks are not shown. */
+const forksMax = 100;
+
+interface Relatives {
+  /** Names, the oldest first; the last one is the log's own source. */
+  readonly sources: readonly string[];
+  readonly forks: readonly LogDescription[];
+  readonly hasMore: boolean;
+}
+
+/** Where a log comes from, and what was forked from it; nothing if there is neither. */
+function Forks({ of: log }: { readonly of: LogDescription }) {
+  const client = useTimberline();
+  const { value, error } = useAnswer((signal) => relativesOf(client, log, signal), log.name);
+  if (value === undefined || value.sources.length + value.forks.length === 0) return <Failure of={error} />;
+  const { sources, forks, hasMore } = value;
+  const own = (
+    <li>
+      <strong>{log.name}</strong> <Start of={log} />
+      <ul>
+        {forks.map((fork) => (
+          <li key={fork.name}>
+            <LogLink to={fork.name} /> <Start of={fork} />
+          </li>
+        ))}
+        {hasMore && <li class="soft">and more</li>}
+      </ul>
+    </li>
+  );
+  const tree = sources.reduceRight(
+    (below, name) => (
+      <li>
+        <LogLink to={name} />
+        <ul>{below}</ul>
+      </li>
+    ),
+    own,
+  );
+  return (
+    <section aria-labelledby="forks">
+      <h2 id="forks">Forks</h2>
+      <ul class="card tree">{tree}</ul>
+    </section>
+  );
+}
+
+function Start({ of: { fork } }: { readonly of: LogDescription }) {
+  return fork && <span class="soft">has its own records from {fork.start.toLocaleString("en")}</span>;
+}
+
+async function relativesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<Relatives> {
+  const [sources, { logs: forks, cursor }] = await Promise.all([
+    sourcesOf(client, log, signal),
+    client.logsPage({ forksOf: log.name, limit: forksMax, consistency: "local", signal }),
+  ]);
+  return { sources, forks, hasMore: cursor !== null };
+}
+
+async function sourcesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<string[]> {
+  if (log.fork === null) return [];
+  const { source } = log.fork;
+  // It may be deleted, or not for this token. Its name is known anyway.
+  const above = await client
+    .log(source)
+    .describe({ consistency: "local", signal })
+    .catch(() => null);
+  return [...(above === null ? [] : await sourcesOf(client, above, signal)), source];
+}
+
+/** The name of a log. On a narrow screen its lines end where its parts do. */
+function LogName({ of: name }: { readonly of: string }) {
+  const parts = name.split(/(?<=[/._~:-])/);
+  return parts.map((part, at) => [at > 0 && <wbr key={at} />, part]);
+}
+
+/** The name of a log, which leads to it. */
+export function LogLink({ to: name }: { readonly to: string }) {
+  return (
+    <a href={logAddress(name)}>
+      <LogName of={name} />
+    </a>
   );
 }

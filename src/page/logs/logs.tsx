@@ -1,7 +1,289 @@
-import type { ViewProps } from "../view.ts";
-import { LogList } from "./log-list.tsx";
-import { LogView } from "./log-view.tsx";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { LogDescription } from "../../client/log-description.ts";
+import type { LogsPage } from "../../client/timberline.ts";
+import { retentionText } from "../../wording/settings.ts";
+import { rounded, size } from "../../wording/text.ts";
+import { type Asked, useAnswer } from "../hooks.ts";
+import { logAddress, url, useAllows, useTimberline, type ViewProps } from "../session.ts";
+import { ChangeButton, Failure, Time } from "../widgets.tsx";
+import { RetentionFields, retentionIn } from "./log-actions.tsx";
+import { LogLink, LogView } from "./log-view.tsx";
 
 export function Logs({ rest: name }: ViewProps) {
   return name === "" ? <LogList /> : <LogView key={name} name={name} />;
+}
+
+/** A search begins when nothing was typed for this long, ms. */
+const typingMs = 200;
+
+const start: ListPlace = { order: "name", prefix: null, contains: "", cursors: [] };
+
+/** All logs, a page at a time, found by their names, their size or their last change. */
+function LogList() {
+  // The browser keeps the place for the way back from a log.
+  const [place, setPlace] = useState<ListPlace>(history.state ?? start);
+  const { value, error } = useLogs(place);
+  const go = (next: ListPlace): void => {
+    history.replaceState(next, "");
+    setPlace(next);
+  };
+  return (
+    <>
+      <div class="row">
+        <h1 class="grow">Logs</h1>
+        <NewLog prefix={value?.prefix ?? ""} />
+      </div>
+      <Search place={place} prefix={place.prefix ?? value?.prefix ?? ""} go={go} />
+      <Failure of={error} />
+      {value && value.logs.length > 0 && <LogTable logs={value.logs} />}
+      <div role="status" class="soft">
+        {value?.place === place && value.logs.length === 0 && <NothingFound at={place} />}
+      </div>
+      {value && <Pager at={value} isCurrent={value.place === place} go={go} />}
+    </>
+  );
+}
+
+function NothingFound({ at: { prefix, contains, cursors } }: { readonly at: ListPlace }) {
+  const { name } = useTimberline().cluster();
+  if (cursors.length > 0) return <p>There are no more logs.</p>;
+  if (contains || prefix) return <p>No log has such a name.</p>;
+  const target = `--url ${url.href.replace(/\/$/, "")}${name === "main" ? "" : ` --cluster ${name}`}`;
+  return (
+    <div class="card first">
+      <p>There are no logs yet. This makes one, with a first record:</p>
+      <pre>{`echo 'first light' | npx timberline append hello ${target}`}</pre>
+    </div>
+  );
+}
+
+interface SearchProps {
+  readonly place: ListPlace;
+  readonly prefix: string;
+  readonly go: (place: ListPlace) => void;
+}
+
+function Search({ place, prefix, go }: SearchProps) {
+  const [typed, setTyped] = useState<Partial<ListPlace>>({});
+  useEffect(() => {
+    if (Object.keys(typed).length === 0) return;
+    const timer = setTimeout(() => go({ ...place, ...typed, cursors: [] }), typingMs);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  return (
+    <search class="row">
+      <input
+        type="search"
+        class="grow"
+        aria-label="Logs whose names contain"
+        placeholder="Search names"
+        value={typed.contains ?? place.contains}
+        onInput={({ currentTarget }) => setTyped({ ...typed, contains: currentTarget.value.trim() })}
+      />
+      <input
+        type="search"
+        class="minor"
+        aria-label="Logs whose names begin with"
+        placeholder="Begins with"
+        value={typed.prefix ?? prefix}
+        onInput={({ currentTarget }) => setTyped({ ...typed, prefix: currentTarget.value.trim() })}
+      />
+      <select
+        aria-label="Order"
+        value={place.order}
+        onChange={({ currentTarget }) => go({ ...place, order: currentTarget.value as Order, cursors: [] })}
+      >
+        {Object.entries(orders).map(([order, name]) => (
+          <option key={order} value={order}>
+            {name}
+          </option>
+        ))}
+      </select>
+    </search>
+  );
+}
+
+function LogTable({ logs }: { readonly logs: readonly ListedLog[] }) {
+  return (
+    <div class="table">
+      <table class="logs">
+        <thead>
+          <tr>
+            <th>Name</th>
+            <th class="number">Records</th>
+            <th class="number minor">Per second</th>
+            <th class="number">Size</th>
+            <th class="minor">Keeps</th>
+            <th>Last change</th>
+          </tr>
+        </thead>
+        <tbody>
+          {logs.map((log) => (
+            <tr key={log.name}>
+              <td class="head">
+                <LogLink to={log.name} />
+                {log.fork && <span class="tag">fork</span>}
+                {log.closed && <span class="tag">closed</span>}
+              </td>
+              <td class="number" data-unit={log.tail - log.earliest === 1 ? "record" : "records"}>
+                {(log.tail - log.earliest).toLocaleString("en")}
+              </td>
+              <td class="number minor">{log.rate === null ? "" : rounded(log.rate)}</td>
+              <td class="number">{size(log.bytes)}</td>
+              <td class="minor">{retentionText(log.retention)}</td>
+              <td>
+                <Time at={log.timestamp} />
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+interface PagerProps {
+  readonly at: LogsAt;
+  /** The page that was asked for last is there. */
+  readonly isCurrent: boolean;
+  readonly go: (place: ListPlace) => void;
+}
+
+function Pager({ at: { place, cursor }, isCurrent, go }: PagerProps) {
+  const { cursors } = place;
+  if (cursors.length === 0 && cursor === null) return null;
+  const turn = (to: readonly string[]): void => {
+    go({ ...place, cursors: to });
+    scrollTo(0, 0);
+  };
+  return (
+    <nav class="row" aria-label="Pages">
+      <button
+        type="button"
+        disabled={!isCurrent || cursors.length === 0}
+        onClick={() => turn(cursors.slice(0, -1))}
+      >
+        Previous
+      </button>
+      <button
+        type="button"
+        disabled={!isCurrent || cursor === null}
+        onClick={() => cursor !== null && turn([...cursors, cursor])}
+      >
+        Next
+      </button>
+      <span class="soft">Page {cursors.length + 1}</span>
+    </nav>
+  );
+}
+
+/** `prefix`: what the names of the listed logs begin with. */
+function NewLog({ prefix }: { readonly prefix: string }) {
+  const client = useTimberline();
+  const create = {
+    name: "New log",
+    says: "Makes an empty log. Slashes may group the names: users/42.",
+    fields: (
+      <>
+        <label>
+          Name
+          <input name="name" required autocomplete="off" defaultValue={prefix} />
+        </label>
+        <RetentionFields />
+      </>
+    ),
+    run: async (fields: FormData) => {
+      const name = String(fields.get("name")).trim();
+      const log = client.log(name);
+      // The limits come second: they would drop records of a log that exists.
+      if (!(await log.create()).created)
+        throw new Error(`There is a log ${name} already. Choose another name.`);
+      await log.create({ retention: retentionIn(fields) });
+      location.hash = logAddress(name);
+    },
+  };
+  return useAllows()("admin", prefix) ? <ChangeButton change={create} /> : null;
+}
+
+/** Logs on a page of the list. */
+const pageSize = 50;
+/** Logs of one answer, if all are needed. */
+const answerSize = 1_000;
+
+/** The ways to sort the list, and what a person calls them. */
+const orders = { name: "By name", size: "Largest first", change: "Last changed first" } as const;
+
+type Order = keyof typeof orders;
+
+/** How often a page is asked for, ms: less often if that takes the facts of all logs. It wakes no node. */
+const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
+
+/** A place in the list of logs. */
+interface ListPlace {
+  readonly order: Order;
+  /** How the names begin; null: as the token allows. */
+  readonly prefix: string | null;
+  readonly contains: string;
+  /** The cursors of the pages from the second one up to this one. */
+  readonly cursors: readonly string[];
+}
+
+interface ListedLog extends LogDescription {
+  /** Records a second since the answer before; null: there was none. */
+  readonly rate: number | null;
+}
+
+interface LogsAt extends LogsPage {
+  readonly place: ListPlace;
+  readonly logs: readonly ListedLog[];
+}
+
+/** A page of the list, again and again. */
+function useLogs(place: ListPlace): Asked<LogsAt> {
+  const client = useTimberline();
+  const before = useRef(new Map<string, { readonly tail: number; readonly at: number }>());
+  const { order, prefix, contains, cursors } = place;
+  const ask = async (signal: AbortSignal): Promise<LogsAt> => {
+    const pageAt = (cursor: string | undefined, limit: number): Promise<LogsPage> =>
+      client.logsPage({
+        ...{ contains, signal, limit, cursor, consistency: "local" },
+        ...(prefix === null ? {} : { prefix }),
+      });
+    const page =
+      order === "name"
+        ? await pageAt(cursors.at(-1), pageSize)
+        : sorted(await allOf((cursor) => pageAt(cursor, answerSize)), order, Number(cursors.at(-1) ?? 0));
+    const at = performance.now();
+    const rateOf = ({ name, tail }: LogDescription): number | null => {
+      const last = before.current.get(name);
+      // This answer may be that of a node that is behind.
+      return last === undefined ? null : (Math.max(0, tail - last.tail) / (at - last.at)) * 1_000;
+    };
+    const logs = page.logs.map((log) => ({ ...log, rate: rateOf(log) }));
+    before.current = new Map(logs.map(({ name, tail }) => [name, { tail, at }]));
+    return { ...page, logs, place };
+  };
+  return useAnswer(ask, place, everyMs[order]);
+}
+
+/** All logs as one page. The API has them by name only. */
+async function allOf(pageAt: (cursor?: string) => Promise<LogsPage>): Promise<LogsPage> {
+  let page = await pageAt();
+  const logs = [...page.logs];
+  while (page.cursor !== null) {
+    page = await pageAt(page.cursor);
+    logs.push(...page.logs);
+  }
+  return { ...page, logs };
+}
+
+/** The page that begins with log number `start` in this order. Its cursor is the number of the next one. */
+function sorted({ logs, prefix }: LogsPage, order: "size" | "change", start: number): LogsPage {
+  const rankOf = ({ bytes, timestamp }: LogDescription): number => (order === "size" ? bytes : timestamp);
+  const end = start + pageSize;
+  return {
+    logs: logs.toSorted((a, b) => rankOf(b) - rankOf(a)).slice(start, end),
+    prefix,
+    cursor: end < logs.length ? String(end) : null,
+  };
 }

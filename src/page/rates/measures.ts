@@ -1,5 +1,47 @@
-import { quantilesOf } from "./quantiles.ts";
-import type { Reading } from "./reading.ts";
+/** How many more durations lie up to a bound than before. */
+interface Range {
+  /** s; `Infinity` in the last range. */
+  readonly bound: number;
+  readonly count: number;
+}
+
+/**
+ * The ms within which each of these shares of the new durations was over; null: there are no new ones. As exact as the ranges of
+ * the histogram.
+ */
+function quantilesOf(
+  histogram: string,
+  shares: readonly number[],
+  before: Reading,
+  now: Reading,
+): readonly (number | null)[] {
+  const ranges = grownRanges(`${histogram}_bucket`, before, now);
+  return shares.map((share) => quantile(share, ranges));
+}
+
+/** Of all members together, rising. Each range includes those before it. */
+function grownRanges(name: string, before: Reading, now: Reading): readonly Range[] {
+  const counts = new Map<string, number>();
+  for (const { labels, value } of now.of(name)) {
+    const { node, le = "" } = labels;
+    const from = before.of(name).find((line) => line.labels.node === node && line.labels.le === le)?.value;
+    // If it did not answer before, it is not known which of them are new.
+    const grown = from === undefined ? 0 : value - (from > value ? 0 : from);
+    counts.set(le, (counts.get(le) ?? 0) + grown);
+  }
+  return Array.from(counts, ([le, count]) => ({ bound: Number(le.replace("+Inf", "Infinity")), count }));
+}
+
+/** Takes the durations within one range as evenly spread, as Prometheus does. */
+function quantile(share: number, ranges: readonly Range[]): number | null {
+  const wanted = share * (ranges.at(-1)?.count ?? 0);
+  if (wanted === 0) return null;
+  const at = ranges.findIndex(({ count }) => count >= wanted);
+  const below = ranges[at - 1] ?? { bound: 0, count: 0 };
+  const { bound, count } = ranges[at] ?? below;
+  if (bound === Number.POSITIVE_INFINITY) return below.bound * 1_000;
+  return (below.bound + ((bound - below.bound) * (wanted - below.count)) / (count - below.count)) * 1_000;
+}
 
 /** Values by the names of their lines; null: not known. */
 export type Values = Readonly<Record<string, number | null>>;
@@ -56,4 +98,46 @@ function quantiles(histogram: string): Measure["of"] {
     const [p50 = null, p99 = null] = quantilesOf(histogram, [0.5, 0.99], before, now);
     return { p50, p99 };
   };
+}
+
+/** One line of `GET /metrics`, its value as a number. */
+interface Line {
+  /** Without its beginning, `timberline_member_`. */
+  readonly name: string;
+  /** `node`, and what else tells it from others of this name. */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly value: number;
+}
+
+/** What the cluster said of itself at one time. */
+export class Reading {
+  /** The members that answered. */
+  readonly nodes: readonly string[];
+  readonly #lines: ReadonlyMap<string, readonly Line[]>;
+
+  /** `text` is in the format of Prometheus. The labels of Timberline need no escapes. */
+  constructor(text: string) {
+    const lines = Array.from(
+      text.matchAll(/^timberline_member_(\w+)\{(.*)\} (\S+)$/gm),
+      ([, name = "", labels = "", value]): Line => ({
+        name,
+        labels: Object.fromEntries(
+          Array.from(labels.matchAll(/(\w+)="([^"]*)"/g), ([, label, text]) => [label, text]),
+        ),
+        value: Number(value),
+      }),
+    );
+    this.#lines = Map.groupBy(lines, ({ name }) => name);
+    this.nodes = this.of("up").flatMap(({ labels: { node = "" }, value }) => (value === 1 ? [node] : []));
+  }
+
+  of(name: string): readonly Line[] {
+    return this.#lines.get(name) ?? [];
+  }
+
+  /** The sum of a member's lines of this name; null: it did not answer. */
+  sum(name: string, node: string): number | null {
+    if (!this.nodes.includes(node)) return null;
+    return this.of(name).reduce((sum, line) => sum + (line.labels.node === node ? line.value : 0), 0);
+  }
 }

@@ -1,11 +1,8 @@
-import { Failure } from "../failure.tsx";
+import { type Histories, type Look, useAnswer, useHistory } from "../hooks.ts";
 import { useTimberline } from "../session.ts";
-import { useAnswer } from "../use-answer.ts";
-import { type Histories, useHistory } from "../use-history.ts";
+import { Failure } from "../widgets.tsx";
 import { Chart } from "./chart.tsx";
-import { measures } from "./measures.ts";
-import { Reading } from "./reading.ts";
-import { type Sample, withSample } from "./samples.ts";
+import { measures, Reading, type Values } from "./measures.ts";
 
 const samplesSeen: Histories<Reading, readonly Sample[]> = new WeakMap();
 
@@ -40,4 +37,30 @@ export function Rates() {
       </div>
     </>
   );
+}
+
+/** What is known of a cluster at a time. */
+interface Sample {
+  /** s since the epoch. */
+  readonly at: number;
+  /** In the order of `measures`; null: nobody looked. */
+  readonly values: readonly Values[] | null;
+}
+
+/** How long samples are kept, s. */
+export const spanS = 300;
+/** After a longer time without an answer the lines have a gap, ms. A member that hangs delays an answer by 5 s. */
+const gapMs = 10_000;
+
+/** Adds what has happened between two answers of `GET /metrics`. */
+function withSample(
+  samples: readonly Sample[],
+  before: Look<Reading>,
+  now: Look<Reading>,
+): readonly Sample[] {
+  const at = now.at / 1_000;
+  const elapsedMs = now.at - before.at;
+  const values =
+    elapsedMs > gapMs ? null : measures.map(({ of }) => of(before.value, now.value, elapsedMs / 1_000));
+  return [...samples.filter((sample) => sample.at > at - spanS), { at, values }];
 }

@@ -1,6 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 import { isProblem } from "../client/errors.ts";
-import { usePace } from "./attention.ts";
+import type { Timberline } from "../client/timberline.ts";
+import { attendedMs, unattendedEveryMs } from "./paces.ts";
+import { useTimberline } from "./session.ts";
 
 /** What a question has brought so far. */
 export interface Asked<T> {
@@ -61,4 +63,73 @@ function visible(signal: AbortSignal): Promise<void> {
     document.addEventListener("visibilitychange", () => resolve(), { once: true, signal });
     signal.addEventListener("abort", () => resolve(), { once: true });
   });
+}
+
+const listeners = new Set<(isAttended: boolean) => void>();
+let isAttended = true;
+let timer: ReturnType<typeof setTimeout> | undefined;
+
+function tell(now: boolean): void {
+  isAttended = now;
+  for (const listener of listeners) listener(now);
+}
+
+function attend(): void {
+  clearTimeout(timer);
+  timer = setTimeout(() => tell(false), attendedMs);
+  if (!isAttended) tell(true);
+}
+
+for (const type of ["pointermove", "pointerdown", "keydown", "wheel", "visibilitychange"])
+  document.addEventListener(type, attend, { capture: true, passive: true });
+attend();
+
+/** Whether somebody has used the page lately. */
+export function useAttended(): boolean {
+  const [known, setKnown] = useState(isAttended);
+  useEffect(() => {
+    setKnown(isAttended);
+    listeners.add(setKnown);
+    return () => void listeners.delete(setKnown);
+  }, []);
+  return known;
+}
+
+/** The pause between two questions: `everyMs`, or longer on a page that nobody uses. */
+export function usePace<T extends number | undefined>(everyMs: T): T | number {
+  return useAttended() || everyMs === undefined ? everyMs : unattendedEveryMs;
+}
+
+/** An answer, and when it came: ms since the epoch. */
+export interface Look<T> {
+  readonly value: T;
+  readonly at: number;
+}
+
+interface Kept<T, H> {
+  readonly history: H;
+  readonly last?: Look<T>;
+}
+
+/** A history for each client, which outlives the view that shows it. */
+export type Histories<T, H> = WeakMap<Timberline, Kept<T, H>>;
+
+/** What `add` makes of each two answers that follow each other. A view that comes back goes on with its history. */
+export function useHistory<T, H>(
+  histories: Histories<T, H>,
+  answer: T | undefined,
+  add: (history: H, before: Look<T>, now: Look<T>) => H,
+  first: H,
+): H {
+  const client = useTimberline();
+  const [kept, setKept] = useState<Kept<T, H>>(histories.get(client) ?? { history: first });
+  useEffect(() => {
+    if (answer === undefined) return;
+    const now = { value: answer, at: Date.now() };
+    const { history, last } = histories.get(client) ?? kept;
+    const next = { history: last ? add(history, last, now) : history, last: now };
+    histories.set(client, next);
+    setKept(next);
+  }, [answer]);
+  return kept.history;
 }

@@ -1,6 +1,7 @@
 import { type ComponentChildren, createContext, type TargetedSubmitEvent } from "preact";
-import { useContext, useEffect, useRef, useState } from "preact/hooks";
-import { Failure } from "./failure.tsx";
+import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
+import { distance } from "../wording/text.ts";
+import { messageOf } from "./session.ts";
 
 /** A change that a person confirms in a dialog. */
 export interface Change {
@@ -34,7 +35,7 @@ export function DialogHost({ children }: { readonly children: ComponentChildren 
 }
 
 /** Opens the dialog of a change. */
-export const useConfirm = (): ((change: Change) => void) => useContext(Confirm);
+const useConfirm = (): ((change: Change) => void) => useContext(Confirm);
 
 /** A button that first says what it does, and does it only after a second one. */
 export function ChangeButton({ change }: { readonly change: Change }) {
@@ -91,5 +92,68 @@ function Dialog({ name, says, fields, isFinal, run, onClose }: Change & { readon
         </div>
       </form>
     </dialog>
+  );
+}
+
+interface MenuProps {
+  /** What the button says. */
+  readonly label: string;
+  /** What it is about, for those who do not see where it is. */
+  readonly of: string;
+  readonly changes: readonly Change[];
+}
+
+/** A button with a list of changes. Those that can't be undone stand apart, at its end. */
+export function Menu({ label, of, changes }: MenuProps) {
+  const id = useId();
+  const confirm = useConfirm();
+  if (changes.length === 0) return null;
+  const itemsOf = (isFinal: boolean) =>
+    changes
+      .filter((change) => (change.isFinal ?? false) === isFinal)
+      .map((change) => (
+        <li key={change.name}>
+          <button
+            type="button"
+            aria-haspopup="dialog"
+            class={isFinal ? "danger" : undefined}
+            disabled={change.isDisabled}
+            // The dialog closes the list.
+            onClick={() => confirm(change)}
+          >
+            {change.name} …
+          </button>
+        </li>
+      ));
+  return (
+    <>
+      <button type="button" class="opens" popovertarget={id} aria-label={`${label}: ${of}`}>
+        {label}
+      </button>
+      <div id={id} popover="auto" class="menu">
+        <ul>{itemsOf(false)}</ul>
+        <ul>{itemsOf(true)}</ul>
+      </div>
+    </>
+  );
+}
+
+/** Says what went wrong; nothing if nothing did. */
+export function Failure({ of: error }: { readonly of: unknown }) {
+  if (error === undefined) return null;
+  return (
+    <p role="alert" class="notice bad">
+      {messageOf(error)}
+    </p>
+  );
+}
+
+/** A time, ms since the epoch, as its distance from now; the time itself is its title. */
+export function Time({ at }: { readonly at: number }) {
+  const date = new Date(at);
+  return (
+    <time dateTime={date.toISOString()} title={date.toLocaleString()}>
+      {Math.abs(at - Date.now()) < 1_000 ? "now" : distance(at)}
+    </time>
   );
 }
