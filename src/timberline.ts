@@ -2,12 +2,21 @@ import { Context, Hono } from "hono";
 import { routePath } from "hono/route";
 import type { Result } from "hono/router";
 import type { RouterRoute } from "hono/types";
-import { createWholeApp } from "./app.ts";
+import { createApp } from "./api/app.ts";
 import type { AppEnv, Env, Permissions } from "./http/env.ts";
+import type { LazyApp } from "./http/lazy-app.ts";
 import { setMainRegions } from "./routing/cluster.ts";
 import { isolate } from "./routing/isolate.ts";
 import type { Region } from "./routing/regions.ts";
-import { createApi } from "./routing/visit.ts";
+import { type Api, createApi } from "./routing/visit.ts";
+import { streamRoutes } from "./streams/routes.ts";
+
+/** All faces in one app: its `/openapi.json` tells of all of them. */
+export function createWholeApp(api: Api): LazyApp {
+  const app = createApp(api);
+  streamRoutes(app, api);
+  return app;
+}
 
 /** Options in code. Each wins over its variable. */
 export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {

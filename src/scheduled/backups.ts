@@ -1,10 +1,9 @@
-import { download } from "../backup/download.ts";
+import { type Destination, download } from "../backup/download.ts";
+import { frame, type Head, type Part, Pieces } from "../backup/parts.ts";
 import { Connection } from "../client/connection.ts";
 import { Timberline } from "../client/timberline.ts";
 import type { Env } from "../http/env.ts";
 import { serveOwn } from "../own-client.ts";
-import { keptMax, keyOf, removeOld } from "./kept-backups.ts";
-import { Upload } from "./upload.ts";
 
 /**
  * Backs up each cluster into the bucket `BACKUPS`, and then removes all but its newest `BACKUPS_KEEP` backups. If one can't be
@@ -47,5 +46,62 @@ async function backUp(connection: Connection, cluster: string, bucket: R2Bucket,
     // Else its parts would be paid for until the bucket gives it up, after a week.
     await upload.abort();
     throw error;
+  }
+}
+
+/** The name of a backup in the bucket. Those of one cluster sort by time. */
+export const keyOf = (cluster: string, at: number): string =>
+  `${cluster}/${new Date(at).toISOString()}.backup`;
+
+/** What `keyOf` gives. The bucket may have other objects too. */
+const isKey = (key: string): boolean => /^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z\.backup$/.test(key);
+
+/** A list of objects has at most 1,000, and the oldest come first. So one list is enough. */
+const keptMax = 900;
+
+/** Removes backups of a cluster, so that the newest `kept` of them are left: `keptMax` at most. */
+async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promise<void> {
+  const { objects } = await bucket.list({ prefix: `${cluster}/` });
+  const keys = objects.map(({ key }) => key).filter(isKey);
+  const old = keys.slice(0, -kept);
+  // R2 refuses to delete nothing.
+  if (old.length > 0) await bucket.delete(old);
+}
+
+/** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
+const pieceBytes = 8_388_608;
+
+/** A backup that is written to a bucket. It is there only once it is complete. */
+class Upload implements Destination {
+  readonly #upload: R2MultipartUpload;
+  readonly #waiting = new Pieces();
+  readonly #uploaded: R2UploadedPart[] = [];
+  head: Head | null = null;
+  after = 0;
+
+  constructor(upload: R2MultipartUpload) {
+    this.#upload = upload;
+  }
+
+  async append(payload: Uint8Array, part: Part): Promise<void> {
+    this.#waiting.push(frame(payload));
+    if (part.kind === "head") this.head = part;
+    if (part.kind === "rows") this.after = part.upTo;
+    while (this.#waiting.length >= pieceBytes) await this.#send(pieceBytes);
+  }
+
+  async complete(): Promise<void> {
+    await this.#send(this.#waiting.length);
+    await this.#upload.complete(this.#uploaded);
+  }
+
+  abort(): Promise<void> {
+    return this.#upload.abort();
+  }
+
+  async #send(size: number): Promise<void> {
+    const piece = this.#waiting.take(size);
+    if (piece !== null && size > 0)
+      this.#uploaded.push(await this.#upload.uploadPart(this.#uploaded.length + 1, piece));
   }
 }

@@ -1,6 +1,5 @@
 import { env as currentEnv, withEnv } from "cloudflare:workers";
-import { type Activity, account } from "./account.ts";
-import { overlay } from "./overlay.ts";
+import { type Activity, account, overlay } from "./account.ts";
 import { failures, limits } from "./rules.ts";
 
 /** Tells an object the depth of the call that it receives. */

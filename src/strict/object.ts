@@ -1,7 +1,6 @@
 import { DurableObject } from "cloudflare:workers";
-import { Activity, account, type Placement } from "./account.ts";
+import { Activity, account, overlay, type Placement } from "./account.ts";
 import { Caller, depthHeader } from "./caller.ts";
-import { overlay } from "./overlay.ts";
 import { failures } from "./rules.ts";
 import { type Access, strictStorage } from "./storage.ts";
 

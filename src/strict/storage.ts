@@ -1,5 +1,4 @@
-import { account, type Placement } from "./account.ts";
-import { overlay } from "./overlay.ts";
+import { account, overlay, type Placement } from "./account.ts";
 import { limits } from "./rules.ts";
 
 /** `select` is a statement that only reads, and `write` changes rows. `other` is any other use of the storage. */

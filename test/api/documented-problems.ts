@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import { createWholeApp } from "../../src/app.ts";
 import { clusterProblems, logProblems, sessionProblems } from "../../src/http/problem-table.ts";
 import type { Api } from "../../src/routing/visit.ts";
+import { createWholeApp } from "../../src/timberline.ts";
 
 type Paths = Readonly<
   Record<string, Readonly<Record<string, { readonly responses: Readonly<Record<string, object>> }>>>

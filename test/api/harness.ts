@@ -1,10 +1,9 @@
 import { Hono } from "hono";
-import { createWholeApp } from "../../src/app.ts";
 import type { AppEnv, Env } from "../../src/http/env.ts";
 import type { Command } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { createApi } from "../../src/routing/visit.ts";
-import { mounted, type TimberlineOptions } from "../../src/timberline.ts";
+import { createWholeApp, mounted, type TimberlineOptions } from "../../src/timberline.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
 import { expectDocumented } from "./documented-problems.ts";
 import { FakeNodes } from "./fake-nodes.ts";

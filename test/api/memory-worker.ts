@@ -4,11 +4,11 @@ import { runInNewContext } from "node:vm";
 import { parentPort, workerData } from "node:worker_threads";
 import { framed } from "../../scripts/bench/framed.ts";
 import { RESTORE_BODY_BYTES_MAX } from "../../src/api/clusters/restore.ts";
-import { createWholeApp } from "../../src/app.ts";
 import type { Env } from "../../src/http/env.ts";
 import { pack } from "../../src/log/packed.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import { parseMessage } from "../../src/sessions/input.ts";
+import { createWholeApp } from "../../src/timberline.ts";
 import { FakeNodes } from "./fake-nodes.ts";
 
 /** Does what a client may do, within the memory of this thread. First it says what; null: that was all. */

@@ -5,7 +5,7 @@ import { contentsOf } from "../../src/backup/contents.ts";
 import { theEnd } from "../../src/backup/moment.ts";
 import { partsOf } from "../../src/backup/parts.ts";
 import type { Env } from "../../src/http/env.ts";
-import { keyOf } from "../../src/scheduled/kept-backups.ts";
+import { keyOf } from "../../src/scheduled/backups.ts";
 import worker from "../../src/worker.ts";
 
 const night = Date.UTC(2099, 0, 1, 3);

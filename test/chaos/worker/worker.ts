@@ -1,8 +1,8 @@
-import { createWholeApp } from "../../../src/app.ts";
 import type { Env } from "../../../src/http/env.ts";
 import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { createApi } from "../../../src/routing/visit.ts";
+import { createWholeApp } from "../../../src/timberline.ts";
 import { setClock } from "./clock.ts";
 import { abortPath, EitherVersion, programs, versionPath } from "./either-version.ts";
 import { FAR_HEADER, FAR_WORKER, type Network, type Version, WORKER } from "./network.ts";
