@@ -33,7 +33,7 @@ interface Counters {
 
 interface Status {
   readonly term: number;
-  readonly quiesced: boolean;
+  readonly asleep: boolean;
   readonly members: readonly { readonly id: number; readonly counters: Counters }[];
 }
 
@@ -73,7 +73,7 @@ async function watch(url: string, before: Status, ms: number): Promise<void> {
     const status = await statusOf(url);
     const found = workOf(status).join("; ");
     if (found !== idle) throw new Error(`A member did something: ${found}`);
-    if (!status.quiesced) throw new Error("A member woke");
+    if (!status.asleep) throw new Error("A member woke");
   }
 }
 
@@ -105,7 +105,7 @@ async function append(url: string, seq: number): Promise<number> {
 async function untilAsleep(url: string): Promise<void> {
   const deadline = performance.now() + ASLEEP_TIMEOUT_MS;
   while (performance.now() < deadline) {
-    if ((await statusOf(url)).quiesced) return;
+    if ((await statusOf(url)).asleep) return;
     await setTimeout(POLL_MS);
   }
   throw new Error(`The cluster is still awake after ${ASLEEP_TIMEOUT_MS} ms`);

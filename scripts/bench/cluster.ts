@@ -13,8 +13,8 @@ const POLL_MS = 100;
 
 /** Resolves when all members sleep. Asking for the status wakes no node. */
 export async function untilAsleep(url: string): Promise<void> {
-  const status = () => untilServed<{ readonly quiesced: boolean }>(new URL("/v1/clusters/main", url));
-  while (!(await status()).quiesced) await setTimeout(POLL_MS);
+  const status = () => untilServed<{ readonly asleep: boolean }>(new URL("/v1/clusters/main", url));
+  while (!(await status()).asleep) await setTimeout(POLL_MS);
 }
 
 interface TimberlineOptions {

@@ -68,7 +68,7 @@ export class Server {
     const { id, size, options, random, trace } = this.#setup;
     const { disk } = this;
     const last = disk.log.at(-1);
-    const stored = { hardState: disk.hardState, snapshot: noSnapshot, quiesceMark: null };
+    const stored = { hardState: disk.hardState, snapshot: noSnapshot, sleepMark: null };
     const end = { lastIndex: last?.index ?? toIndex(0), lastTerm: last?.term ?? 0 };
     const configuration = initialConfiguration(Array.from({ length: size }, () => ""));
     const base = { configuration, index: toIndex(0) };

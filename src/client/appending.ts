@@ -135,7 +135,7 @@ interface Lane {
  * Makes single appends to one log happen exactly once: each has a producer for itself while it is under way, and leaves
  * it to the next one. So there are as many producers as there were appends at the same time.
  */
-export class Lanes {
+export class ProducerPool {
   #idle: Lane[] = [];
 
   async run<T>(append: (batch: ProducerBatch, history: History) => Promise<T>): Promise<T> {

@@ -132,7 +132,7 @@ export interface ClusterStatus {
   /** The highest commit index that a member knows. */
   readonly commitIndex: number;
   /** All members sleep: nothing is sent, written or due. */
-  readonly quiesced: boolean;
+  readonly asleep: boolean;
   /** The leader refuses records and logs, because a member has no room for them. */
   readonly storageFull: boolean;
   /** The limit that keeps nodes from answering. */

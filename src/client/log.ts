@@ -2,8 +2,8 @@ import {
   type Appended,
   type AppendOptions,
   appendBatch,
-  type Lanes,
   type ProducerBatch,
+  type ProducerPool,
 } from "./appending.ts";
 import { type Codec, decodedPages, type RecordInput, type WireRecord } from "./codec.ts";
 import { ask, type Connection, type History, listed } from "./connection.ts";
@@ -44,9 +44,9 @@ export class Log<In = unknown, Out = In> {
   readonly name: string;
   readonly #connection: Connection;
   readonly #codec: Codec<In, Out>;
-  readonly #lanes: Lanes;
+  readonly #lanes: ProducerPool;
 
-  constructor(name: string, connection: Connection, codec: Codec<In, Out>, lanes: Lanes) {
+  constructor(name: string, connection: Connection, codec: Codec<In, Out>, lanes: ProducerPool) {
     this.name = name;
     this.#connection = connection;
     this.#codec = codec;

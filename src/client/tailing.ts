@@ -198,7 +198,7 @@ export class Tail {
     await pause(backoffMs(this.#failures), this.#signal);
   }
 
-  /** Asks until there is an answer, or a refusal that no waiting mends. */
+  /** Asks until there is an answer, or a refusal that no waiting repairs. */
   async #nextPage(options: PageOptions = {}): Promise<WirePage> {
     for (let attempt = 1; ; attempt += 1) {
       try {

@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { Lanes } from "./appending.ts";
+import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
 import type { ClusterDescription } from "./cluster-status.ts";
 import { Codec, fromBase64 } from "./codec.ts";
@@ -58,7 +58,7 @@ const lanesMax = 1_000;
  */
 export class Timberline {
   readonly #connection: Connection;
-  readonly #lanes = new Map<string, Lanes>();
+  readonly #lanes = new Map<string, ProducerPool>();
 
   constructor(options: TimberlineOptions) {
     this.#connection = new Connection({ ...options, token: keptToken(options.token) });
@@ -129,8 +129,8 @@ export class Timberline {
     return new Connection({ ...this.#connection.options, cluster: "main" });
   }
 
-  #lanesOf(name: string): Lanes {
-    const lanes = this.#lanes.get(name) ?? new Lanes();
+  #lanesOf(name: string): ProducerPool {
+    const lanes = this.#lanes.get(name) ?? new ProducerPool();
     // The log that was used last is the newest again.
     this.#lanes.delete(name);
     this.#lanes.set(name, lanes);

@@ -21,12 +21,12 @@ export class BriefWake {
     this.#host = host;
     this.#ms = ms;
     this.#over = over;
-    this.#wasAsleep = raft.state.quiesce !== null;
+    this.#wasAsleep = raft.state.sleep !== null;
   }
 
   /** Whether the node needs no alarm yet. To be called after each group. */
   review(): boolean {
-    const isAsleep = this.#raft.state.quiesce !== null;
+    const isAsleep = this.#raft.state.sleep !== null;
     if (isAsleep) this.#end();
     else if (this.#wasAsleep) this.#begin();
     this.#wasAsleep = isAsleep;

@@ -131,8 +131,8 @@ export class Tally implements Counters {
 
   /** Hard state, the sleep mark and the snapshot's mark are in one row. */
   wrote(persist: Persist): void {
-    const { hardState, quiesce, snapshot, append } = persist;
-    const isMarkWritten = quiesce !== null && !voidsMark(persist);
+    const { hardState, sleep, snapshot, append } = persist;
+    const isMarkWritten = sleep !== null && !voidsMark(persist);
     const isNodeWritten = hardState !== null || isMarkWritten || snapshot !== null;
     this.rows += append.length + (snapshot?.rows.length ?? 0) + (isNodeWritten ? 1 : 0);
   }

@@ -14,15 +14,15 @@ import type { Answer, Request } from "../transport/protocol.ts";
 import type { LoadStatus, MemberMeasures } from "../transport/status.ts";
 import { Clock } from "../transport/time.ts";
 import { Archiver } from "./archive/archiver.ts";
-import { Shelf } from "./archive/part-cache.ts";
+import { PartCache } from "./archive/part-cache.ts";
 import { Reclaimer } from "./archive/reclaimer.ts";
 import { BriefWake } from "./brief-wake.ts";
 import { Compaction } from "./chores/compaction.ts";
 import { type Notes, parseNotes } from "./chores/notes.ts";
-import { News } from "./chores/notifier.ts";
+import { Notifier } from "./chores/notifier.ts";
 import { Placement, rankIn } from "./chores/placement.ts";
 import { Scrubber } from "./chores/scrubber.ts";
-import { Room } from "./chores/storage-limit.ts";
+import { StorageLimit } from "./chores/storage-limit.ts";
 import { Sweeper } from "./chores/sweeper.ts";
 import type { Host } from "./host.ts";
 import { LeaderWatch, Meter, Tally } from "./measures.ts";
@@ -67,13 +67,13 @@ export class Member {
   readonly #settlement: Settlement;
   readonly #log: RecentEntries;
   readonly #logs: RecentLogs;
-  readonly #room: Room;
+  readonly #room: StorageLimit;
   readonly #compaction: Compaction;
   readonly #sweeper: Sweeper;
   /** What works on the archive; nothing if there is none. */
   readonly #archiving: readonly [Archiver, Reclaimer] | readonly [];
   readonly #scrubber: Scrubber;
-  readonly #news: News;
+  readonly #news: Notifier;
   readonly #briefWake: BriefWake;
   readonly #meter: Meter;
   readonly #leaderWatch: LeaderWatch;
@@ -95,26 +95,26 @@ export class Member {
     this.#storage = storage;
     this.#load = new Load(options);
     this.#clock = new Clock(() => host.now());
-    const { hardState, quiesceMark, lastIndex, lastTerm, snapshot } = boot;
+    const { hardState, sleepMark, lastIndex, lastTerm, snapshot } = boot;
     const { id, region, configuration, configurationIndex } = boot.identity;
     const ranked = { ...options, ...rankIn(options.leaderRegions, region) };
     const random = (): number => host.random();
     this.#log = new RecentEntries(storage, (read) => this.#scrubber.intact(read));
     const base = { configuration, index: configurationIndex };
-    const stored = { hardState, quiesceMark, lastIndex, lastTerm, snapshot };
+    const stored = { hardState, sleepMark, lastIndex, lastTerm, snapshot };
     const { trace } = host;
     const init = { id, options: ranked, base, log: this.#log, random, trace, ...stored };
     this.raft = new Raft(init, this.#clock.now());
     this.placement = new Placement(this.raft, options, this.now());
     this.#scrubber = this.#openScrubber(options);
     const pace = this.#openPace(options);
-    this.replica = new Replica(this.raft, storage, new Shelf(host.archive, pace), this.#scrubber, pace);
+    this.replica = new Replica(this.raft, storage, new PartCache(host.archive, pace), this.#scrubber, pace);
     const notes = parseNotes(boot.notes);
-    this.#room = new Room(this.raft, storage, host.ballast, options.storageBytesMax, notes);
+    this.#room = new StorageLimit(this.raft, storage, host.ballast, options.storageBytesMax, notes);
     this.#compaction = new Compaction(this.raft, storage, options);
     this.#sweeper = new Sweeper(this.raft, storage, notes);
     this.#archiving = this.#openArchive(options, notes);
-    this.#news = new News(this.raft, host, notes, () => this.#enter(() => {}));
+    this.#news = new Notifier(this.raft, host, notes, () => this.#enter(() => {}));
     this.#briefWake = new BriefWake(this.raft, host, options.heartbeatMs, () => this.armAlarm());
     this.#meter = new Meter(() => host.now());
     this.#leaderWatch = new LeaderWatch(this.raft.state, host.now());
@@ -168,7 +168,7 @@ export class Member {
       storageIsFull: this.#room.isFull,
       storageIsExhausted: this.#room.isExhausted,
     };
-    const { damaged: damagedRows, mended: mendedRows } = this.#scrubber;
+    const { damaged: damagedRows, repaired: repairedRows } = this.#scrubber;
     return {
       ...answered,
       tenants: this.#parts.pace.busiest(tenantsMax).map((one) => ({ ...one, ...this.#load.of(one.tenant) })),
@@ -176,7 +176,7 @@ export class Member {
       snapshotSegments,
       ...storage,
       damagedRows,
-      mendedRows,
+      repairedRows,
       brokenInvariants: softInvariants.broken,
       ...this.#leaderWatch.seen(this.#host.now()),
     };
@@ -191,7 +191,7 @@ export class Member {
       this.readers.report(messages);
       this.raft.reportStorage(this.#room.bytes);
       for (const message of messages) {
-        if (message.type === "AppendEntries" && message.quiesce)
+        if (message.type === "AppendEntries" && message.sleep)
           this.#compaction.look(this.now(), true, this.#room.isShort);
         if (message.type === "AppendEntriesAccepted") this.#room.heard(message.from, message.storageBytes);
         this.raft.step(message, this.now());
@@ -362,7 +362,7 @@ export class Member {
   }
 
   #run(inputs: readonly Input[]): void {
-    const { quiesce } = this.raft.state;
+    const { sleep } = this.raft.state;
     if (this.#room.isExhausted) this.#room.review(this.now());
     for (const input of inputs) input();
     serveJoining(this.#parts);
@@ -373,7 +373,7 @@ export class Member {
     const isBusy = this.#news.isTelling || this.#archiving.some((worker) => worker.isBusy);
     this.raft.replicate(this.now(), mayRest && !isBusy && this.#compaction.isDone);
     this.#take(null);
-    this.#compact(quiesce !== null && quiesce === this.raft.state.quiesce);
+    this.#compact(sleep !== null && sleep === this.raft.state.sleep);
   }
 
   /**
@@ -422,8 +422,8 @@ export class Member {
 
   /** A leader that falls asleep may lose its memory before it wakes. */
   #withNotes(persist: Persist): Write {
-    const { role, quiesce } = this.raft.state;
-    if (role.name !== "leader" || quiesce === null || persist.quiesce === null) return persist;
+    const { role, sleep } = this.raft.state;
+    if (role.name !== "leader" || sleep === null || persist.sleep === null) return persist;
     const parts = [this.#sweeper, ...this.#archiving, this.#room, this.#parts.quotas, this.#news];
     return { ...persist, notes: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };
   }

@@ -15,7 +15,7 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
   if (!isLate) progress.storageBytes = message.storageBytes;
   if (!isLate) progress.format = message.format;
   holdsUpTo(state, progress, message.from, message.matchIndex);
-  if (message.quiesced) progress.quiescedRound = Math.max(progress.quiescedRound, message.round);
+  if (message.asleep) progress.asleepRound = Math.max(progress.asleepRound, message.round);
   noteCatchUp(state, leader, message.from, now);
   advance(state, leader, now);
 }

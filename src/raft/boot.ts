@@ -1,6 +1,6 @@
 import { assertReadable } from "./configuration.ts";
 import type { Persist, Ready } from "./ready.ts";
-import { resumeQuiesced } from "./sleep.ts";
+import { resumeAsleep } from "./sleep.ts";
 import {
   adoptConfiguration,
   type Effects,
@@ -9,16 +9,7 @@ import {
   type State,
 } from "./state.ts";
 import type { RaftTrace } from "./trace.ts";
-import type {
-  HardState,
-  Index,
-  LogReader,
-  NodeId,
-  Options,
-  QuiesceMark,
-  SnapshotMark,
-  Term,
-} from "./types.ts";
+import type { HardState, Index, LogReader, NodeId, Options, SleepMark, SnapshotMark, Term } from "./types.ts";
 
 /** What a node reads from its disk when it starts, and its settings. */
 export interface RaftInit {
@@ -34,13 +25,13 @@ export interface RaftInit {
   readonly lastTerm: Term;
   readonly snapshot: SnapshotMark;
   /** The mark of a node that was asleep when it stopped. */
-  readonly quiesceMark: QuiesceMark | null;
+  readonly sleepMark: SleepMark | null;
   readonly trace?: RaftTrace | null;
 }
 
 /** Starts as a follower, whatever it was before. Only a node that was asleep keeps its role. */
 export function boot(init: RaftInit, now: number): State {
-  const { quiesceMark, hardState, trace = null, ...given } = init;
+  const { sleepMark, hardState, trace = null, ...given } = init;
   const state: State = {
     ...given,
     ...hardState,
@@ -53,7 +44,7 @@ export function boot(init: RaftInit, now: number): State {
     listensSince: now,
     electionDeadline: 0,
     isRemoved: hardState.isRemoved === true,
-    quiesce: null,
+    sleep: null,
     hasReaders: false,
     storageBytes: 0,
     effects: noEffects(),
@@ -62,13 +53,13 @@ export function boot(init: RaftInit, now: number): State {
   adoptConfiguration(state, init.lastIndex);
   assertReadable(state.configuration);
   resetElectionDeadline(state, now);
-  if (quiesceMark !== null) resumeQuiesced(state, quiesceMark, now);
+  if (sleepMark !== null) resumeAsleep(state, sleepMark, now);
   return state;
 }
 
 export const noEffects = (): Effects => ({
   hardStateChanged: false,
-  quiesceChanged: false,
+  sleepChanged: false,
   truncateFrom: null,
   snapshot: null,
   append: [],
@@ -88,12 +79,12 @@ export function takeEffects(state: State): Ready {
   return ready;
 }
 
-function persistOf({ effects, currentTerm, votedFor, isRemoved, quiesce }: State): Persist | null {
-  const { hardStateChanged, quiesceChanged, truncateFrom, snapshot, append } = effects;
-  if (!quiesceChanged && !changesLog(effects)) return null;
+function persistOf({ effects, currentTerm, votedFor, isRemoved, sleep }: State): Persist | null {
+  const { hardStateChanged, sleepChanged, truncateFrom, snapshot, append } = effects;
+  if (!sleepChanged && !changesLog(effects)) return null;
   return {
     hardState: hardStateChanged ? { currentTerm, votedFor, ...(isRemoved && { isRemoved }) } : null,
-    quiesce: quiesceChanged ? (quiesce ?? "awake") : null,
+    sleep: sleepChanged ? (sleep ?? "awake") : null,
     truncateFrom,
     snapshot,
     append,

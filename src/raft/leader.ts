@@ -17,7 +17,7 @@ import {
   type State,
   takeRole,
 } from "./state.ts";
-import { type Index, type NodeId, type QuiesceMark, toIndex } from "./types.ts";
+import { type Index, type NodeId, type SleepMark, toIndex } from "./types.ts";
 
 /** Opens its term with a no-op, which also commits the entries of earlier terms (paper §8). */
 export function becomeLeader(state: State, now: number): void {
@@ -41,7 +41,7 @@ export function appendNoop(state: State): void {
  * Resumes its term after a restart: its mark shows that it has sent nothing new since all present nodes held the whole log.
  * Old acknowledgements may still be under way, so its read rounds continue from the mark.
  */
-export function resumeLeader(state: State, { index, round, absent }: QuiesceMark, now: number): void {
+export function resumeLeader(state: State, { index, round, absent }: SleepMark, now: number): void {
   const progress = (id: NodeId): Progress =>
     absent?.includes(id)
       ? absentProgress(index, now - state.options.electionTimeoutMs, now)
@@ -50,7 +50,7 @@ export function resumeLeader(state: State, { index, round, absent }: QuiesceMark
     ...leaderFrom(state, index, now, progress),
     durableIndex: index,
     reads: { ...noReads(), round, confirmedRound: round },
-    quiesceRound: round,
+    sleepRound: round,
     workedAt: Number.NEGATIVE_INFINITY,
   };
   takeRole(state, role, "resumed");
@@ -70,7 +70,7 @@ function leaderFrom(state: State, termStart: Index, now: number, progress: (id: 
     transfer: null,
     workedAt: now,
     isBusy: true,
-    quiesceRound: null,
+    sleepRound: null,
   };
 }
 

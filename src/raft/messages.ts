@@ -59,7 +59,7 @@ export interface AppendEntries extends Question {
   /** The leader's latest read round (thesis §6.4), echoed by the answer. Unique within the term. */
   readonly round: number;
   /** The cluster is idle and all up to `prevIndex` is committed: a node that holds exactly that may sleep. */
-  readonly quiesce: boolean;
+  readonly sleep: boolean;
 }
 
 export interface AppendEntriesAccepted extends Envelope {
@@ -68,7 +68,7 @@ export interface AppendEntriesAccepted extends Envelope {
   /** The last index that the request proved to match: its `prevIndex` plus its entries. */
   readonly matchIndex: Index;
   /** The follower sleeps. It starts no election until something wakes it. */
-  readonly quiesced: boolean;
+  readonly asleep: boolean;
   /** Readers wait there: the leader tells it at once what is committed. */
   readonly hasReaders: boolean;
   /** The size of its storage, bytes; 0: it does not say. */

@@ -38,7 +38,7 @@ export interface Progress {
    */
   sentCommit: Index;
   /** The latest round to which it answered that it sleeps. */
-  quiescedRound: number;
+  asleepRound: number;
   /** Readers wait there, as it said last. */
   hasReaders: boolean;
   /** The size of its storage, as it said last, bytes; 0: not known. */
@@ -72,7 +72,7 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     sentRound: 0,
     sentCommit: toIndex(0),
     ackedRound: 0,
-    quiescedRound: 0,
+    asleepRound: 0,
     hasReaders: false,
     storageBytes: 0,
     format: firstFormat,
@@ -89,7 +89,7 @@ export function settledProgress(lastIndex: Index, round: number, now: number): P
   return {
     ...createProgress(toIndex(lastIndex + 1), now),
     ...{ mode: "replicate", matchIndex: lastIndex, sentCommit: lastIndex },
-    ...{ sentRound: round, ackedRound: round, quiescedRound: round },
+    ...{ sentRound: round, ackedRound: round, asleepRound: round },
   };
 }
 

@@ -18,7 +18,7 @@ import { beginRead, settleReads } from "./reads.ts";
 import type { DurableMark, NotTaken, Ready } from "./ready.ts";
 import { dismissStranger, isHeard, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
-import { keepAwake, mayQuiesce, probesAt, quiescesAt, wake } from "./sleep.ts";
+import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
 import { compact, pauseSnapshot } from "./snapshot.ts";
 import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
 import { type Index, invariant, type NodeId, type Term, toIndex } from "./types.ts";
@@ -63,7 +63,7 @@ export class Raft {
    */
   wake(now: number): void {
     const state = this.#state;
-    if (state.quiesce !== null) wake(state, now);
+    if (state.sleep !== null) wake(state, now);
     else if (state.role.name === "leader") keepAwake(state, state.role, now);
   }
 
@@ -82,9 +82,9 @@ export class Raft {
 
   /** A leader at work appends an entry without effect, so that the one before it can be compacted. */
   appendNoop(): void {
-    const { role, quiesce } = this.#state;
+    const { role, sleep } = this.#state;
     this.#expectTaken();
-    if (role.name === "leader" && role.transfer === null && quiesce === null) appendNoop(this.#state);
+    if (role.name === "leader" && role.transfer === null && sleep === null) appendNoop(this.#state);
   }
 
   /**
@@ -201,11 +201,11 @@ export class Raft {
 
   /** Whether this node leads a cluster that the next `replicate` can begin to lay to rest. */
   mayRest(now: number): boolean {
-    const { role, quiesce } = this.#state;
-    if (role.name !== "leader" || quiesce !== null || role.quiesceRound !== null) return false;
+    const { role, sleep } = this.#state;
+    if (role.name !== "leader" || sleep !== null || role.sleepRound !== null) return false;
     // A leader without peers confirms its reads itself, and then nothing keeps it awake.
     settleReads(this.#state, role);
-    return mayQuiesce(this.#state, role, now);
+    return maySleep(this.#state, role, now);
   }
 
   /**
@@ -214,8 +214,8 @@ export class Raft {
    */
   replicate(now: number, mayRest = true): void {
     this.#expectTaken();
-    const { role, quiesce } = this.#state;
-    if (role.name === "leader" && quiesce === null) replicate(this.#state, role, now, mayRest);
+    const { role, sleep } = this.#state;
+    if (role.name === "leader" && sleep === null) replicate(this.#state, role, now, mayRest);
   }
 
   /** How far this node has written, to be passed to `durable` later. */
@@ -250,7 +250,7 @@ export class Raft {
   }
 
   #expectAwake(): void {
-    invariant(this.#state.quiesce === null, "`wake` was not called before a request");
+    invariant(this.#state.sleep === null, "`wake` was not called before a request");
   }
 }
 
@@ -259,7 +259,7 @@ export class Raft {
  */
 function doWhatIsDue(state: State, now: number): void {
   const { role } = state;
-  if (state.quiesce !== null) {
+  if (state.sleep !== null) {
     // Every tick probes: a leader that has lost its memory does not know when it last did.
     if (role.name === "leader") probeAbsent(state, role, now);
   } else if (role.name !== "leader") {
@@ -279,10 +279,10 @@ function quorumDeadline(state: State, leader: Leader, now: number): number {
 
 /** When something is next due, heartbeats included. Null: never. */
 function dueAt(state: State): number | null {
-  const { quiesce, role, options, electionDeadline } = state;
-  if (quiesce !== null) return role.name === "leader" ? probesAt(state, role) : null;
+  const { sleep, role, options, electionDeadline } = state;
+  if (sleep !== null) return role.name === "leader" ? probesAt(state, role) : null;
   if (role.name !== "leader") return canLead(state) ? electionDeadline : null;
-  if (role.peers.size === 0) return quiescesAt(state, role);
+  if (role.peers.size === 0) return sleepsAt(state, role);
   const heartbeats = [...role.peers.values()].map(({ sentAt }) => sentAt + options.heartbeatMs);
   return Math.min(...heartbeats);
 }

@@ -1,11 +1,11 @@
 import type { Message } from "./messages.ts";
-import type { Entry, HardState, Index, QuiesceMark, SnapshotMark, Term } from "./types.ts";
+import type { Entry, HardState, Index, SleepMark, SnapshotMark, Term } from "./types.ts";
 
 /** What must reach the disk, as one transaction, in this order: hard state, sleep, truncation, snapshot, entries. */
 export interface Persist {
   readonly hardState: HardState | null;
   /** The mark of a node that falls asleep. `awake` clears it, null leaves it as it is. */
-  readonly quiesce: QuiesceMark | "awake" | null;
+  readonly sleep: SleepMark | "awake" | null;
   /** Entries at and after this index are removed, before any is added. */
   readonly truncateFrom: Index | null;
   readonly snapshot: SnapshotWrite | null;
@@ -13,7 +13,7 @@ export interface Persist {
 }
 
 /** Whether a sleep ends with an entry, which makes its mark void: then the mark need not be cleared. */
-export const voidsMark = ({ quiesce, append }: Persist): boolean => quiesce === "awake" && append.length > 0;
+export const voidsMark = ({ sleep, append }: Persist): boolean => sleep === "awake" && append.length > 0;
 
 /** The new mark. If a snapshot came in and the log was shorter, the log ends at the mark. */
 export interface SnapshotWrite {
@@ -32,8 +32,8 @@ export interface ConfirmedRead {
  * Whether the messages of a leader may leave before this write is durable: it only adds entries, and the leader's own copy
  * counts only once it is durable (thesis §10.2.1). A vote, a term and the end of a sleep are promises, and must come first.
  */
-export function mayTrail({ hardState, quiesce, truncateFrom, snapshot }: Persist): boolean {
-  return hardState === null && quiesce === null && truncateFrom === null && snapshot === null;
+export function mayTrail({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
+  return hardState === null && sleep === null && truncateFrom === null && snapshot === null;
 }
 
 /**

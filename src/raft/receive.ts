@@ -19,7 +19,7 @@ import {
   type Removed,
   segmentChecksum,
 } from "./messages.ts";
-import { becomeQuiesced, disturbs, markPresent, wake } from "./sleep.ts";
+import { disturbs, fallAsleep, markPresent, wake } from "./sleep.ts";
 import { onInstallSnapshot } from "./snapshot.ts";
 import {
   adoptConfiguration,
@@ -45,7 +45,7 @@ export function receive(state: State, message: Message, now: number): void {
     return;
   }
   if (state.role.name === "leader") markPresent(state, state.role, message.from, now);
-  if (state.quiesce !== null && disturbs(state.quiesce, message)) wake(state, now);
+  if (state.sleep !== null && disturbs(state.sleep, message)) wake(state, now);
   if (message.term > state.currentTerm && !meetNewerTerm(state, message, now)) return;
   if (message.term < state.currentTerm) answerStale(state, message);
   else dispatch(state, message, now);
@@ -245,8 +245,8 @@ function onAppendEntries(state: State, message: AppendEntries): void {
   const { id: from, currentTerm: term } = state;
   const { from: to, round } = message;
   // A late heartbeat must not put a node to sleep that holds more by now.
-  if (message.quiesce && lastNewIndex === state.lastIndex) {
-    becomeQuiesced(state, { term, leader: to, index: lastNewIndex, round });
+  if (message.sleep && lastNewIndex === state.lastIndex) {
+    fallAsleep(state, { term, leader: to, index: lastNewIndex, round });
   }
   state.effects.messages.push({
     type: "AppendEntriesAccepted",
@@ -255,7 +255,7 @@ function onAppendEntries(state: State, message: AppendEntries): void {
     term,
     round,
     matchIndex: lastNewIndex,
-    quiesced: state.quiesce !== null,
+    asleep: state.sleep !== null,
     hasReaders: state.hasReaders,
     storageBytes: state.storageBytes,
     format: newestFormat,

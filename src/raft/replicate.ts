@@ -1,7 +1,7 @@
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
-import { markAbsent, quiesce } from "./sleep.ts";
+import { markAbsent, sleep } from "./sleep.ts";
 import { sendSegment } from "./snapshot.ts";
 import { type Leader, type State, termAt } from "./state.ts";
 import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
@@ -15,8 +15,8 @@ const entriesMax = 1_024;
  */
 export function replicate(state: State, leader: Leader, now: number, mayRest: boolean): void {
   settleReads(state, leader);
-  quiesce(state, leader, now, mayRest);
-  if (state.quiesce !== null) return;
+  sleep(state, leader, now, mayRest);
+  if (state.sleep !== null) return;
   const heartbeatDue = Array.from(leader.peers.values()).some(
     ({ sentAt }) => now - sentAt >= state.options.heartbeatMs,
   );
@@ -109,7 +109,7 @@ function send(
     entries,
     commitIndex,
     round,
-    quiesce: leader.quiesceRound !== null && !progress.isAbsent,
+    sleep: leader.sleepRound !== null && !progress.isAbsent,
   });
   progress.sentAt = now;
   progress.sentRound = round;

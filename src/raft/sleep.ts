@@ -3,7 +3,7 @@ import { quorumHeardAt, resumeLeader } from "./leader.ts";
 import type { Message } from "./messages.ts";
 import { type Progress, probeFrom } from "./progress.ts";
 import { type Leader, resetElectionDeadline, type State } from "./state.ts";
-import { invariant, type NodeId, type QuiesceMark, toIndex } from "./types.ts";
+import { invariant, type NodeId, type SleepMark, toIndex } from "./types.ts";
 
 /** A peer is absent after this many election timeouts without a message. A peer that is awake asks for votes every one or two. */
 const absentAfterTimeouts = 5;
@@ -32,7 +32,7 @@ const restsAt = ({ options }: State, { workedAt, isBusy }: Leader): number =>
   isBusy ? workedAt + options.sleepAfterMs : workedAt;
 
 /** Whether the cluster may sleep. A peer that does not answer keeps it awake, until that peer counts as absent. */
-export function mayQuiesce(state: State, leader: Leader, now: number): boolean {
+export function maySleep(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
   if (sleepAfterMs === 0 || now < restsAt(state, leader) || !isSettled(state, leader)) return false;
   return presentPeers(leader).every(({ ackedAt }) => now - ackedAt < electionTimeoutMs);
@@ -78,7 +78,7 @@ export function probesAt({ options }: State, { peers }: Leader): number | null {
 }
 
 /** When a leader without peers, which has no heartbeats to send, must check whether it may sleep. Null: never. */
-export function quiescesAt(state: State, leader: Leader): number | null {
+export function sleepsAt(state: State, leader: Leader): number | null {
   return state.options.sleepAfterMs > 0 && isSettled(state, leader) ? restsAt(state, leader) : null;
 }
 
@@ -87,21 +87,21 @@ export function quiescesAt(state: State, leader: Leader): number | null {
  * present ones have answered that they sleep, the leader sleeps too. This is a round of its own, so that answers to an earlier round
  * don't count. `mayBegin`: the host has nothing left to do.
  */
-export function quiesce(state: State, leader: Leader, now: number, mayBegin: boolean): void {
-  if (!mayQuiesce(state, leader, now) || (leader.quiesceRound === null && !mayBegin)) {
+export function sleep(state: State, leader: Leader, now: number, mayBegin: boolean): void {
+  if (!maySleep(state, leader, now) || (leader.sleepRound === null && !mayBegin)) {
     endRest(leader);
     return;
   }
-  if (leader.quiesceRound === null) {
+  if (leader.sleepRound === null) {
     leader.reads.round += 1;
-    leader.quiesceRound = leader.reads.round;
+    leader.sleepRound = leader.reads.round;
   }
-  const round = leader.quiesceRound;
+  const round = leader.sleepRound;
   const { currentTerm: term, id, lastIndex: index } = state;
-  const quiesced = presentPeers(leader).every(({ quiescedRound }) => quiescedRound >= round);
-  if (!quiesced) return;
+  const asleep = presentPeers(leader).every(({ asleepRound }) => asleepRound >= round);
+  if (!asleep) return;
   const absent = Array.from(leader.peers).flatMap(([peer, { isAbsent }]) => (isAbsent ? [peer] : []));
-  becomeQuiesced(state, { term, leader: id, index, round, ...(absent.length > 0 && { absent }) });
+  fallAsleep(state, { term, leader: id, index, round, ...(absent.length > 0 && { absent }) });
 }
 
 /** There is work for the leader. */
@@ -113,25 +113,25 @@ export function keepAwake({ options }: State, leader: Leader, now: number): void
 
 /** Heartbeats wake the nodes that sleep already. */
 function endRest(leader: Leader): void {
-  if (leader.quiesceRound === null) return;
-  leader.quiesceRound = null;
+  if (leader.sleepRound === null) return;
+  leader.sleepRound = null;
   for (const progress of leader.peers.values()) progress.sentAt = Number.NEGATIVE_INFINITY;
 }
 
-export function becomeQuiesced(state: State, mark: QuiesceMark): void {
-  if (state.quiesce !== null) return;
+export function fallAsleep(state: State, mark: SleepMark): void {
+  if (state.sleep !== null) return;
   invariant(state.commitIndex === mark.index, `not all up to ${mark.index} is committed`);
-  state.quiesce = mark;
-  state.effects.quiesceChanged = true;
+  state.sleep = mark;
+  state.effects.sleepChanged = true;
   // They may remove rows as they fall asleep and in their sleep, and say nothing then.
   if (state.role.name === "leader")
     for (const progress of state.role.peers.values()) progress.storageBytes = 0;
 }
 
 /** Resumes after a restart by a mark of the present term and of the whole log. Any other mark is out of date. */
-export function resumeQuiesced(state: State, mark: QuiesceMark, now: number): void {
+export function resumeAsleep(state: State, mark: SleepMark, now: number): void {
   if (mark.term !== state.currentTerm || mark.index !== state.lastIndex) return;
-  state.quiesce = mark;
+  state.sleep = mark;
   state.commitIndex = mark.index;
   state.leader = mark.leader;
   if (mark.leader === state.id) resumeLeader(state, mark, now);
@@ -142,9 +142,9 @@ export function resumeQuiesced(state: State, mark: QuiesceMark, now: number): vo
  * leader.
  */
 export function wake(state: State, now: number): void {
-  if (state.quiesce === null) return;
-  state.quiesce = null;
-  state.effects.quiesceChanged = true;
+  if (state.sleep === null) return;
+  state.sleep = null;
+  state.effects.sleepChanged = true;
   state.listensSince = now;
   const { role } = state;
   if (role.name !== "leader") {
@@ -161,13 +161,13 @@ export function wake(state: State, now: number): void {
 /**
  * Whether a message shows that another node is awake, so that this one must wake too. Late messages and answers don't.
  */
-export function disturbs(mark: QuiesceMark, message: Message): boolean {
+export function disturbs(mark: SleepMark, message: Message): boolean {
   // A node that gives its pre-vote for a later term has not entered that term.
   if (message.type === "PreVoteResponse" && message.granted) return false;
   if (message.term !== mark.term) return message.term > mark.term;
   switch (message.type) {
     case "AppendEntries":
-      return !message.quiesce && message.round >= mark.round;
+      return !message.sleep && message.round >= mark.round;
     case "PreVote":
     case "RequestVote":
     case "TimeoutNow":

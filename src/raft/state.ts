@@ -10,7 +10,7 @@ import {
   type LogReader,
   type NodeId,
   type Options,
-  type QuiesceMark,
+  type SleepMark,
   type SnapshotMark,
   type Term,
   toIndex,
@@ -41,7 +41,7 @@ export interface Leader {
   workedAt: number;
   isBusy: boolean;
   /** The read round in which the cluster falls asleep; null while it works. */
-  quiesceRound: number | null;
+  sleepRound: number | null;
 }
 
 /** How a learner catches up, in rounds (thesis §4.2.1). */
@@ -141,7 +141,7 @@ export interface State {
   /** This node knows that it was removed. It takes no part any more: it hears, asks and serves no other node. */
   isRemoved: boolean;
   /** Set while this node sleeps: nothing is due, and it sends nothing by itself. A leader still probes absent peers. */
-  quiesce: QuiesceMark | null;
+  sleep: SleepMark | null;
   /** Readers wait here for commits. Set by the host. */
   hasReaders: boolean;
   /** The size of the storage here, bytes. Set by the host. */
@@ -155,7 +155,7 @@ export interface State {
 /** The effects of the present input, until `ready` takes them. */
 export interface Effects {
   hardStateChanged: boolean;
-  quiesceChanged: boolean;
+  sleepChanged: boolean;
   truncateFrom: Index | null;
   snapshot: SnapshotWrite | null;
   append: Entry[];

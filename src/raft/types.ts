@@ -60,7 +60,7 @@ export const noSnapshot: SnapshotMark = { index: toIndex(0), term: 0, readableIn
  * Written when a node falls asleep. It is on disk exactly while the node sleeps, and is cleared there before an awake
  * node sends anything. So a leader that finds its own mark knows that it has sent nothing new since, and resumes its term.
  */
-export interface QuiesceMark {
+export interface SleepMark {
   readonly term: Term;
   readonly leader: NodeId;
   /** The end of the log, all of it committed. */

@@ -2,7 +2,7 @@ import type { LogId, Seq, StoredBatch } from "../log/types.ts";
 import type { Document, Life, LogView, Tail } from "../log/view.ts";
 import type { Identity, Phase } from "../raft/configuration.ts";
 import type { Persist } from "../raft/ready.ts";
-import type { Entry, HardState, Index, LogReader, QuiesceMark, SnapshotMark, Term } from "../raft/types.ts";
+import type { Entry, HardState, Index, LogReader, SleepMark, SnapshotMark, Term } from "../raft/types.ts";
 
 /** All that a node needs to resume after a restart. */
 export interface Boot {
@@ -10,7 +10,7 @@ export interface Boot {
   readonly phase: Phase;
   readonly hardState: HardState;
   /** Null for a node that is awake. */
-  readonly quiesceMark: QuiesceMark | null;
+  readonly sleepMark: SleepMark | null;
   /** What was written with that mark. */
   readonly notes?: string;
   readonly lastIndex: Index;
@@ -121,7 +121,7 @@ export interface Storage extends LogReader {
    */
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked;
   /** Writes a damaged row again, if `copy` is what was written there. Whether no damaged row is left in that place. */
-  mend(copy: Entry): boolean;
+  repair(copy: Entry): boolean;
   /** The place of a row, which may be damaged. Null: it is of no log, or gone. */
   placeOf(index: Index): RowPlace | null;
   /** The last entry in (after, upTo] that trimmed or ended a log; null: there is none. */

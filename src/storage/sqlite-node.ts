@@ -3,7 +3,7 @@ import {
   type HardState,
   type Index,
   type NodeId,
-  type QuiesceMark,
+  type SleepMark,
   type SnapshotMark,
   toIndex,
 } from "../raft/types.ts";
@@ -29,8 +29,8 @@ export function updateHardState(sql: Sql, { currentTerm, votedFor, isRemoved }: 
   sql.exec(isRemoved ? "INSERT OR IGNORE INTO removal VALUES (1)" : "DELETE FROM removal");
 }
 
-export function updateQuiesce(sql: Sql, quiesce: QuiesceMark | "awake", notes: string | null): void {
-  const mark: Partial<QuiesceMark> = quiesce === "awake" ? {} : quiesce;
+export function updateSleep(sql: Sql, sleep: SleepMark | "awake", notes: string | null): void {
+  const mark: Partial<SleepMark> = sleep === "awake" ? {} : sleep;
   const { term = null, leader = null, index = null, round = null, absent } = mark;
   const update = `UPDATE node SET sleep_term = ?, sleep_leader = ?, sleep_index = ?, sleep_round = ?,
                                   sleep_absent = ?, sleep_notes = ?`;
@@ -77,18 +77,18 @@ export function readBoot(sql: Sql): Boot {
       `the last entry is of term ${lastTerm}, after the current one, ${node.hardState.currentTerm}`,
     );
   }
-  const quiesceMark = isInForce(node, last) ? node.quiesceMark : null;
-  checkNeighbours(sql, node.snapshot, last - (quiesceMark === null ? checkedRows : checkedRowsAsleep));
-  const noted = quiesceMark !== null && notes !== null && { notes };
-  return { ...node, quiesceMark, ...noted, lastIndex: toIndex(last), lastTerm };
+  const sleepMark = isInForce(node, last) ? node.sleepMark : null;
+  checkNeighbours(sql, node.snapshot, last - (sleepMark === null ? checkedRows : checkedRowsAsleep));
+  const noted = sleepMark !== null && notes !== null && { notes };
+  return { ...node, sleepMark, ...noted, lastIndex: toIndex(last), lastTerm };
 }
 
 /**
  * Whether the node still sleeps by its mark. Within a term, a log that goes on after a mark is never cut back to it: the
  * node held the same log as its leader.
  */
-const isInForce = ({ quiesceMark, hardState }: StoredNode, lastIndex: number): boolean =>
-  quiesceMark?.index === lastIndex && quiesceMark.term === hardState.currentTerm;
+const isInForce = ({ sleepMark, hardState }: StoredNode, lastIndex: number): boolean =>
+  sleepMark?.index === lastIndex && sleepMark.term === hardState.currentTerm;
 
 function impossible(message: string): StorageError {
   return new StorageError("impossible-state", message);
@@ -111,7 +111,7 @@ interface NodeRow extends Record<string, SqlValue> {
   is_removed: number;
 }
 
-type StoredNode = Pick<Boot, "identity" | "phase" | "hardState" | "quiesceMark" | "snapshot">;
+type StoredNode = Pick<Boot, "identity" | "phase" | "hardState" | "sleepMark" | "snapshot">;
 
 function readNode(sql: Sql): StoredNode & { readonly notes: string | null } {
   const [row] = sql
@@ -127,7 +127,7 @@ function readNode(sql: Sql): StoredNode & { readonly notes: string | null } {
       ...(row.is_removed === 1 && { isRemoved: true }),
     },
     notes: row.sleep_notes,
-    quiesceMark: toQuiesceMark(row),
+    sleepMark: toSleepMark(row),
     snapshot: {
       index: toIndex(row.snapshot_index),
       term: row.snapshot_term,
@@ -137,7 +137,7 @@ function readNode(sql: Sql): StoredNode & { readonly notes: string | null } {
 }
 
 /** An incomplete mark counts as none: a node that is awake by mistake loses at most an election timeout. */
-function toQuiesceMark(row: NodeRow): QuiesceMark | null {
+function toSleepMark(row: NodeRow): SleepMark | null {
   const { sleep_term: term, sleep_leader: leader, sleep_index: index, sleep_round: round } = row;
   if (term === null || leader === null || index === null || round === null) return null;
   const mark = { term, leader, index: toIndex(index), round };

@@ -40,7 +40,7 @@ import {
   updateHardState,
   updateJudged,
   updatePhase,
-  updateQuiesce,
+  updateSleep,
   updateSnapshot,
 } from "./sqlite-node.ts";
 import {
@@ -122,9 +122,9 @@ export class SqliteStorage implements Storage {
 
   #write(persist: Write): void {
     const lastIndex = lastIndexAfter(persist, this.#lastIndex ?? readLastIndex(this.#sql));
-    const { hardState, quiesce, truncateFrom, snapshot, append } = persist;
+    const { hardState, sleep, truncateFrom, snapshot, append } = persist;
     if (hardState !== null) updateHardState(this.#sql, hardState);
-    if (quiesce !== null && !voidsMark(persist)) updateQuiesce(this.#sql, quiesce, persist.notes ?? null);
+    if (sleep !== null && !voidsMark(persist)) updateSleep(this.#sql, sleep, persist.notes ?? null);
     if (truncateFrom !== null) deleteEntriesFrom(this.#sql, truncateFrom);
     for (const row of snapshot?.rows ?? []) this.#insert(row);
     if (snapshot !== null) updateSnapshot(this.#sql, snapshot.mark);
@@ -159,8 +159,8 @@ export class SqliteStorage implements Storage {
     return checkRows(this.#sql, after, upTo, bytesMax, countMax);
   }
 
-  mend(copy: Entry): boolean {
-    return mendRow(this.#sql, copy);
+  repair(copy: Entry): boolean {
+    return repairRow(this.#sql, copy);
   }
 
   placeOf(index: Index): RowPlace | null {
@@ -241,8 +241,8 @@ export class SqliteStorage implements Storage {
 }
 
 /** The hot path, a single new entry, is atomic by itself. */
-function isOneStatement({ hardState, quiesce, truncateFrom, snapshot, append }: Persist): boolean {
-  const isOnlyAppend = hardState === null && quiesce === null && truncateFrom === null && snapshot === null;
+function isOneStatement({ hardState, sleep, truncateFrom, snapshot, append }: Persist): boolean {
+  const isOnlyAppend = hardState === null && sleep === null && truncateFrom === null && snapshot === null;
   return isOnlyAppend && append.length === 1;
 }
 
@@ -257,10 +257,10 @@ function checkRows(sql: Sql, after: Index, upTo: Index, bytesMax: number, countM
 }
 
 /**
- * As `Storage.mend`. If the data is damaged, its checksum shows that the copy is of the same entry, and the other way round. A member
+ * As `Storage.repair`. If the data is damaged, its checksum shows that the copy is of the same entry, and the other way round. A member
  * that is further may have removed the records of a batch that can still be read here.
  */
-function mendRow(sql: Sql, copy: Entry): boolean {
+function repairRow(sql: Sql, copy: Entry): boolean {
   const { index, term, checksum, data } = copy;
   const update = "UPDATE entries SET term = ?2, checksum = ?3, data = ?4 WHERE idx = ?1";
   sql.exec(`${update} AND (checksum = ?3 OR data = ?4)`, index, term, checksum, data);

@@ -36,7 +36,7 @@ export class WriteBehind implements Storage {
     if (this.#waiting.length === 0) return;
     const append = this.#waiting;
     this.#waiting = [];
-    this.#storage.write({ hardState: null, quiesce: null, truncateFrom: null, snapshot: null, append });
+    this.#storage.write({ hardState: null, sleep: null, truncateFrom: null, snapshot: null, append });
   }
 
   get #current(): Storage {
@@ -81,8 +81,8 @@ export class WriteBehind implements Storage {
     return this.#current.check(after, upTo, bytesMax, countMax);
   }
 
-  mend(copy: Entry): boolean {
-    return this.#current.mend(copy);
+  repair(copy: Entry): boolean {
+    return this.#current.repair(copy);
   }
 
   placeOf(index: Index): RowPlace | null {

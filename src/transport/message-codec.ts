@@ -49,12 +49,12 @@ function fields(message: Message): readonly unknown[] {
       return [message.granted ? 1 : 0];
     case "AppendEntries": {
       const { prevIndex, prevTerm, commitIndex, round, entries } = message;
-      const last = [message.configurationIndex, message.quiesce ? 1 : 0, message.recoveryTerm];
+      const last = [message.configurationIndex, message.sleep ? 1 : 0, message.recoveryTerm];
       return [prevIndex, prevTerm, commitIndex, round, entries.map(fromEntry), ...last];
     }
     case "AppendEntriesAccepted": {
-      const { round, matchIndex, quiesced, hasReaders, storageBytes, format } = message;
-      return [round, matchIndex, quiesced ? 1 : 0, hasReaders ? 1 : 0, storageBytes, format];
+      const { round, matchIndex, asleep, hasReaders, storageBytes, format } = message;
+      return [round, matchIndex, asleep ? 1 : 0, hasReaders ? 1 : 0, storageBytes, format];
     }
     case "AppendEntriesRejected":
       return [message.round, message.prevIndex, message.hintIndex, message.hintTerm, message.commitIndex];
@@ -117,7 +117,7 @@ function toFields(type: Message["type"] | undefined, packed: readonly unknown[])
     case "RequestVoteResponse":
       return { type, granted: packed[0] === 1 };
     case "AppendEntries": {
-      const [, prevTerm, , round, entries, , quiesce] = packed;
+      const [, prevTerm, , round, entries, , sleep] = packed;
       const indexes = {
         prevIndex: indexAt(packed, 0),
         commitIndex: indexAt(packed, 2),
@@ -128,14 +128,14 @@ function toFields(type: Message["type"] | undefined, packed: readonly unknown[])
         round: toNatural(round),
         recoveryTerm: toNatural(packed[7]),
       };
-      return { type, ...indexes, ...numbers, entries: toArray(entries).map(toEntry), quiesce: quiesce === 1 };
+      return { type, ...indexes, ...numbers, entries: toArray(entries).map(toEntry), sleep: sleep === 1 };
     }
     case "AppendEntriesAccepted":
       return {
         type,
         round: toNatural(packed[0]),
         matchIndex: indexAt(packed, 1),
-        quiesced: packed[2] === 1,
+        asleep: packed[2] === 1,
         hasReaders: packed[3] === 1,
         storageBytes: toNatural(packed[4]),
         format: toNatural(packed[5]),

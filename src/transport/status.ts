@@ -141,7 +141,7 @@ export interface MemberMeasures {
   /** Rows whose data is not as it was written, and that no copy of another member has replaced yet. */
   readonly damagedRows: number;
   /** Rows that such copies have replaced. */
-  readonly mendedRows: number;
+  readonly repairedRows: number;
   /** How often a soft invariant was broken in its isolate. */
   readonly brokenInvariants: number;
   /** Records that are trimmed or deleted, and not removed yet. */

@@ -140,7 +140,7 @@ function weakened({ configuration, members }: ClusterStatus): Health | null {
   const behind = members.filter(({ lag = 0 }) => lag > lagMax);
   const full = nearlyFull(members);
   const damaged = members.filter(({ corruptEntries = 0 }) => corruptEntries > 0);
-  const unmended = members.filter(({ damagedRows = 0 }) => damagedRows > 0);
+  const unrepaired = members.filter(({ damagedRows = 0 }) => damagedRows > 0);
   const text = [
     full.length > 0 &&
       `It serves, but the storage of ${named(full)} is nearly full. Delete or trim logs now, before it stops.`,
@@ -152,8 +152,8 @@ function weakened({ configuration, members }: ClusterStatus): Health | null {
       "It goes on after a forced recovery, with one node. Add others at once: `timberline members add REGION REGION`.",
     configuration?.state !== "stable" &&
       "It serves. Its members are changing: the new ones receive the log, and count once they have all of it.",
-    unmended.length > 0 &&
-      `It serves, but ${told(unmended, "has damaged rows, and waits", "have damaged rows, and wait")} for copies of others. If that lasts, see "Damaged entries" in docs/guides/incidents.md.`,
+    unrepaired.length > 0 &&
+      `It serves, but ${told(unrepaired, "has damaged rows, and waits", "have damaged rows, and wait")} for copies of others. If that lasts, see "Damaged entries" in docs/guides/incidents.md.`,
     damaged.length > 0 &&
       `It serves, but ${named(damaged)} had damaged entries. If that happens again: \`timberline members replace ${damaged[0]?.id}\`.`,
     members.some(({ archiveFailing }) => archiveFailing) &&
@@ -166,10 +166,10 @@ function weakened({ configuration, members }: ClusterStatus): Health | null {
   return text === undefined ? null : { level: "warning", text };
 }
 
-function wellText({ leader, configuration, quiesced }: ClusterStatus): string {
+function wellText({ leader, configuration, asleep }: ClusterStatus): string {
   const spare = count(configuration?.faultTolerance ?? 0, "node");
-  const asleep = quiesced ? " It sleeps until the next request." : "";
-  return `All is well: node ${leader} leads, and ${spare} may fail.${asleep}`;
+  const sleeps = asleep ? " It sleeps until the next request." : "";
+  return `All is well: node ${leader} leads, and ${spare} may fail.${sleeps}`;
 }
 
 function nearlyFull(members: readonly ClusterMember[]): readonly ClusterMember[] {

@@ -195,7 +195,7 @@ export class FakeNodes implements Nodes {
     const storage = this.#log(cluster);
     const index = toIndex(lastIndexOf(storage) - 1);
     const snapshot = { mark: { index, term: 1, readableIndex: toIndex(0) }, rows: [] };
-    storage.write({ hardState: null, quiesce: null, truncateFrom: null, snapshot, append: [] });
+    storage.write({ hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] });
     storage.removeDead(Number.POSITIVE_INFINITY);
   }
 
@@ -307,7 +307,7 @@ export class FakeNodes implements Nodes {
 
 function write(storage: Storage, index: Index, data: Uint8Array): void {
   const entry = createEntry(index, 1, "command", data);
-  storage.write({ hardState: null, quiesce: null, truncateFrom: null, snapshot: null, append: [entry] });
+  storage.write({ hardState: null, sleep: null, truncateFrom: null, snapshot: null, append: [entry] });
 }
 
 function failure(reason: FailureReason, leader: number | null): Failure {

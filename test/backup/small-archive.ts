@@ -3,7 +3,7 @@ import { concat } from "../../src/log/bytes.ts";
 import { checksumOf, encodePart } from "../../src/log/entry-codec.ts";
 import { slotOfLife } from "../../src/log/slot.ts";
 import { toSeq, type Volume } from "../../src/log/types.ts";
-import { Shelf } from "../../src/node/archive/part-cache.ts";
+import { PartCache } from "../../src/node/archive/part-cache.ts";
 import { PartsMissing } from "../../src/node/archive/reading.ts";
 import { resultOf } from "../../src/node/reading/queries.ts";
 import type { Index } from "../../src/raft/types.ts";
@@ -20,7 +20,7 @@ const volumeBytes = 10;
 export class SmallArchive {
   readonly storage: Storage;
   readonly #objects = new Map<string, Uint8Array>();
-  readonly #shelf = new Shelf({
+  readonly #shelf = new PartCache({
     get: (name, offset, length, done) =>
       done(this.#objects.get(name)?.slice(offset, offset + length) ?? null),
   });

@@ -5,7 +5,7 @@ import { judge } from "./oracle/judge.ts";
 import { judgeReplicas, type Replica } from "./oracle/judge-replicas.ts";
 import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
-import { unmended } from "./world/bits.ts";
+import { unrepaired } from "./world/bits.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
 import { drawPlan, withArchive, withRecovery } from "./world/draw-plan.ts";
 import { deleteLogs } from "./world/logs.ts";
@@ -76,11 +76,12 @@ async function outcomeOf(scene: Scene): Promise<Pick<Run, "history" | "findings"
 /** Once nothing is left to do, the cluster falls asleep, and all nodes have the same rows. */
 async function findingsAtRest(scene: Scene): Promise<readonly string[]> {
   const { cluster, plan } = scene;
-  if (plan.faults.some(({ kind }) => kind === "flip bits")) await until(() => isMended(cluster), PATIENCE_MS);
-  if (!(await until(async () => (await statusOf(cluster.url)).quiesced, PATIENCE_MS)))
+  if (plan.faults.some(({ kind }) => kind === "flip bits"))
+    await until(() => isRepaired(cluster), PATIENCE_MS);
+  if (!(await until(async () => (await statusOf(cluster.url)).asleep, PATIENCE_MS)))
     return ["the cluster does not come to rest"];
   const replicas = await replicasOf(cluster);
-  return [...unmended(replicas), ...judgeReplicas(replicas)];
+  return [...unrepaired(replicas), ...judgeReplicas(replicas)];
 }
 
 /** The rows of the present members. */
@@ -90,7 +91,7 @@ async function replicasOf({ url, directory }: ChaosCluster): Promise<readonly Re
 }
 
 /** Asks the cluster for something, because nodes check their rows only while they are awake. */
-async function isMended(cluster: ChaosCluster): Promise<boolean> {
+async function isRepaired(cluster: ChaosCluster): Promise<boolean> {
   await fetch(new URL("/v1/logs?limit=1", cluster.url));
-  return unmended(await replicasOf(cluster)).length === 0;
+  return unrepaired(await replicasOf(cluster)).length === 0;
 }

@@ -35,7 +35,7 @@ async function expectToServe(): Promise<void> {
 
 /** Once the cluster sleeps. */
 async function expectReplicasAlike(): Promise<void> {
-  const isAsleep = async () => (await statusOf(cluster.url)).quiesced;
+  const isAsleep = async () => (await statusOf(cluster.url)).asleep;
   await expect.poll(isAsleep).toBe(true);
   expect(judgeReplicas(readReplicas(cluster.directory))).toEqual([]);
 }

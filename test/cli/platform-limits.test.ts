@@ -23,7 +23,7 @@ test.each([
   const { timberline } = connected();
   const log = timberline.log(what.replace(" ", "-"));
   await log.append({ data: "before" });
-  await vi.waitUntil(async () => (await timberline.cluster().status()).quiesced, patience);
+  await vi.waitUntil(async () => (await timberline.cluster().status()).asleep, patience);
   await cluster.platform.set({ budget });
   const named = `daily limit of ${what}. That ends at 00:00 UTC`;
   const error = await log.append({ data: "once" }, { id: "once" }).catch((error: unknown) => error);

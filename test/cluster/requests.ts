@@ -16,7 +16,7 @@ interface AppendAnswer {
 
 interface Status {
   readonly leader: number;
-  readonly quiesced: boolean;
+  readonly asleep: boolean;
   readonly follows_writers: boolean;
   readonly last_hand_over: { readonly to: number; readonly at: number } | null;
   readonly configuration: {

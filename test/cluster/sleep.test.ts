@@ -15,7 +15,7 @@ beforeAll(() => createLog(cluster.url, "idle"), 30_000);
 interface ClusterStatus {
   readonly term: number;
   readonly leader: number;
-  readonly quiesced: boolean;
+  readonly asleep: boolean;
   readonly members: readonly { readonly id: number; readonly counters: Readonly<Record<string, number>> }[];
 }
 
@@ -24,10 +24,10 @@ async function status(): Promise<ClusterStatus> {
   return body as ClusterStatus;
 }
 
-const untilQuiesced = () =>
+const untilAsleep = () =>
   vi.waitFor(async () => {
     const found = await status();
-    expect(found.quiesced).toBe(true);
+    expect(found.asleep).toBe(true);
     return found;
   }, patience);
 
@@ -35,11 +35,11 @@ const countersOf = ({ members }: ClusterStatus) => members.map(({ counters }) =>
 
 const append = (seq: number) => appendText(cluster.url, "idle", `record ${seq}`, { id: "p", seq });
 
-test("a quiesced cluster rings no alarm, makes no call and writes no row, and then commits in its term", async () => {
+test("a sleeping cluster rings no alarm, makes no call and writes no row, and then commits in its term", async () => {
   await append(0);
-  await untilQuiesced();
+  await untilAsleep();
   await setTimeout(WHILE_MS);
-  const before = await untilQuiesced();
+  const before = await untilAsleep();
   await setTimeout(WHILE_MS);
   const after = await status();
   expect(after).toEqual({ ...before, members: expect.anything() });
@@ -53,24 +53,24 @@ test("a quiesced cluster rings no alarm, makes no call and writes no row, and th
 }, 40_000);
 
 test("so does one whose objects all lost their memory in their sleep", async () => {
-  const { term, leader, members } = await untilQuiesced();
+  const { term, leader, members } = await untilAsleep();
   for (const { id } of members) {
     const abort = new URL(`/v1/local/nodes/${id}/abort`, cluster.url);
     expect((await fetch(abort, { method: "POST" })).status).toBe(204);
   }
-  expect(await status()).toMatchObject({ quiesced: true, term, leader });
+  expect(await status()).toMatchObject({ asleep: true, term, leader });
   const { records } = await readFrom(cluster.url, "idle", "from=0&consistency=local");
   expect(records.map(({ data }) => data)).toEqual(["record 0", "record 1"]);
   const metrics = await fetch(new URL("/metrics?consumers=idle", cluster.url));
   expect(await metrics.text()).toContain(
     'timberline_consumer_lag_records{cluster="main",log="idle",consumer="slow"} 1',
   );
-  expect(await status()).toMatchObject({ quiesced: true });
+  expect(await status()).toMatchObject({ asleep: true });
   expect(await append(2)).toMatchObject({ start: 2, term });
 }, 40_000);
 
 test("people who crash its leader see an election in the answer and in the log, though it sleeps", async () => {
-  const { term, leader } = await untilQuiesced();
+  const { term, leader } = await untilAsleep();
   const { body } = await send(cluster.url, "POST", "/v1/local/nodes/leader/abort");
   expect(body).toMatchObject({ crashed: leader, leader: expect.any(Number) });
   const next = body as ClusterStatus;

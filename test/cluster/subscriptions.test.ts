@@ -140,7 +140,7 @@ test("a cluster with subscriptions and nothing to do falls asleep", async () => 
   await subscribe("quiet");
   await send("PUT", "quiet/a", { n: 1 });
   await vi.waitFor(async () => expect(await ackedOf("quiet")).toEqual({ "quiet/a": token(1) }), patience);
-  await vi.waitFor(async () => expect(await statusOf(cluster.url)).toMatchObject({ quiesced: true }), {
+  await vi.waitFor(async () => expect(await statusOf(cluster.url)).toMatchObject({ asleep: true }), {
     timeout: 40_000,
     interval: 200,
   });

@@ -8,7 +8,7 @@ export type Start = readonly Image[];
 const image = (log: readonly Term[], currentTerm: Term, votedFor: NodeId | null): Image => ({
   hardState: { currentTerm, votedFor },
   snapshot: noSnapshot,
-  quiesceMark: null,
+  sleepMark: null,
   log: entriesOf(log),
 });
 
@@ -17,7 +17,7 @@ const mark = { term: 1, leader: 1, index: toIndex(2), round: 1 };
 /** The disk of a node of term 1 that sleeps. Node 1 leads. */
 const asleep: Image = {
   ...image([1, 1], 1, 1),
-  quiesceMark: mark,
+  sleepMark: mark,
 };
 
 /** The disks after a longer history, so that its continuations are within reach. */
@@ -32,9 +32,9 @@ export const starts: Readonly<Record<string, Start>> = {
   asleep: [asleep, asleep, asleep],
   /** Node 3 still sleeps from an earlier time, and lacks the last entry. */
   "asleep-without-one": [
-    { ...asleep, quiesceMark: { ...mark, absent: [3] } },
+    { ...asleep, sleepMark: { ...mark, absent: [3] } },
     asleep,
-    { ...image([1], 1, 1), quiesceMark: { ...mark, index: toIndex(1), round: 0 } },
+    { ...image([1], 1, 1), sleepMark: { ...mark, index: toIndex(1), round: 0 } },
   ],
 };
 

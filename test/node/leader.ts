@@ -116,7 +116,7 @@ export class Leader {
   acknowledge(round = 0, hasReaders = false, storageBytes = 0): void {
     const { lastIndex = 0, currentTerm: term = 0 } = this.node.status() ?? {};
     const matchIndex = toIndex(lastIndex);
-    const said = { round, matchIndex, quiesced: false, hasReaders, storageBytes, format: newestFormat };
+    const said = { round, matchIndex, asleep: false, hasReaders, storageBytes, format: newestFormat };
     const nothing = { ...said, matchIndex: toIndex(0), hasReaders: false };
     if (round > 0) this.hear({ type: "AppendEntriesAccepted", from: 3, to: 1, term, ...nothing });
     this.hear({ type: "AppendEntriesAccepted", from: 2, to: 1, term, ...said });

@@ -97,7 +97,7 @@ describe("a request that is answered already", () => {
     leader.hear({
       type: "AppendEntriesAccepted",
       ...late,
-      quiesced: false,
+      asleep: false,
       hasReaders: false,
       storageBytes: 0,
       format: newestFormat,

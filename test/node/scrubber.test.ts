@@ -28,8 +28,8 @@ const rowsOf = (trio: Trio, id: NodeId) =>
   trio.database(id).sql.exec("SELECT * FROM entries ORDER BY idx").toArray();
 
 const scrubbed = (trio: Trio, id: NodeId) => {
-  const { damagedRows, mendedRows } = trio.node(id).measures ?? {};
-  return { damagedRows, mendedRows };
+  const { damagedRows, repairedRows } = trio.node(id).measures ?? {};
+  return { damagedRows, repairedRows };
 };
 
 /** Long enough for each node to check all of its rows. */
@@ -47,10 +47,10 @@ describe("a damaged row", () => {
     for (const index of [3, 20, batches]) damage(trio, id, index);
     beat(trio);
     expect(rowsOf(trio, id)).toEqual(before);
-    expect(scrubbed(trio, id)).toEqual({ damagedRows: 0, mendedRows: 3 });
+    expect(scrubbed(trio, id)).toEqual({ damagedRows: 0, repairedRows: 3 });
   });
 
-  it("is mended soon after a reader has met it", () => {
+  it("is repaired soon after a reader has met it", () => {
     const trio = filled();
     damage(trio, 2, 3);
     const read = (): Answer | undefined =>
@@ -60,7 +60,7 @@ describe("a damaged row", () => {
     expect(read()).toMatchObject({ kind: "result", result: { from: 0, next: 10 } });
   });
 
-  it("is mended by the one member that has a good copy", () => {
+  it("is repaired by the one member that has a good copy", () => {
     const trio = filled();
     const before = rowsOf(trio, 3);
     damage(trio, 1, 20);
@@ -76,7 +76,7 @@ describe("a damaged row", () => {
     const before = rowsOf(trio, 2);
     beat(trio);
     expect(rowsOf(trio, 2)).toEqual(before);
-    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, mendedRows: 0 });
+    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, repairedRows: 0 });
   });
 
   it("is reported with its log, and with the place of its records", () => {
@@ -92,7 +92,7 @@ describe("a damaged row", () => {
     ]);
   });
 
-  it("is mended although new rows come faster than rows are checked", () => {
+  it("is repaired although new rows come faster than rows are checked", () => {
     const trio = filled();
     const before = rowsOf(trio, 2);
     damage(trio, 2, 3);
@@ -104,12 +104,12 @@ describe("a damaged row", () => {
     expect(rowsOf(trio, 2).slice(0, before.length)).toEqual(before);
   });
 
-  it("whose data and checksum are wrong is mended, because its columns show which batch it was", () => {
+  it("whose data and checksum are wrong is repaired, because its columns show which batch it was", () => {
     const trio = filled();
     damage(trio, 2, 20);
     trio.database(2).sql.exec("UPDATE entries SET checksum = checksum + 1 WHERE idx = 20");
     beat(trio);
-    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, mendedRows: 1 });
+    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, repairedRows: 1 });
   });
 
   it("whose place in the log is wrong hides no record: the node refuses to read there", () => {
@@ -143,17 +143,17 @@ describe("a damaged row", () => {
     expect(rowsOf(trio, 3)).toEqual(rowsOf(trio, 1));
   });
 
-  it("is counted while no member has a good copy, and mended once one has", () => {
+  it("is counted while no member has a good copy, and repaired once one has", () => {
     const trio = filled();
     const before = rowsOf(trio, 3);
     damage(trio, 1, 20);
     damage(trio, 2, 20);
     trio.kill(3);
     beat(trio);
-    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 1, mendedRows: 0 });
+    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 1, repairedRows: 0 });
     trio.restart(3);
     beat(trio, 120);
     expect(rowsOf(trio, 2)).toEqual(before);
-    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, mendedRows: 1 });
+    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, repairedRows: 1 });
   });
 });

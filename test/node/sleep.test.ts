@@ -20,8 +20,8 @@ function sleeper(): { readonly host: FakeHost; readonly node: Node } {
   const entries = [noop(1), command(2, madeLog("a", 0, 1))];
   const configured = { configurationIndex: toIndex(0), recoveryTerm: 0 };
   const message = { type: "AppendEntries", from: 1, to: 2, term: 1, round: 1, ...configured } as const;
-  const first = { prevIndex: toIndex(0), prevTerm: 0, entries, commitIndex: toIndex(0), quiesce: false };
-  const last = { prevIndex: toIndex(2), prevTerm: 1, entries: [], commitIndex: toIndex(2), quiesce: true };
+  const first = { prevIndex: toIndex(0), prevTerm: 0, entries, commitIndex: toIndex(0), sleep: false };
+  const last = { prevIndex: toIndex(2), prevTerm: 1, entries: [], commitIndex: toIndex(2), sleep: true };
   node.receive(
     [
       { ...message, ...first },
@@ -81,7 +81,7 @@ test.each<readonly [string, Request]>([
   const { host, node } = sleeper();
   ask(node, request);
   expect(node.status()).toMatchObject({ asleep: false, leader: 1 });
-  expect(host.storage.load()?.quiesceMark).toBeNull();
+  expect(host.storage.load()?.sleepMark).toBeNull();
 });
 
 test("a node that was woken sets its alarm only if it is still awake after a heartbeat", () => {
@@ -98,7 +98,7 @@ test("a node that sleeps again by then sets no alarm, and has no timer that keep
   ask(node, { kind: "command", command: createCommand("b") });
   expect(host.pending).toBe(1);
   const rest = { configurationIndex: toIndex(0), recoveryTerm: 0, prevIndex: toIndex(2), prevTerm: 1 };
-  const told = { entries: [], commitIndex: toIndex(2), round: 2, quiesce: true };
+  const told = { entries: [], commitIndex: toIndex(2), round: 2, sleep: true };
   node.receive([{ type: "AppendEntries", from: 1, to: 2, term: 1, ...rest, ...told }], () => {});
   expect(node.status()?.asleep).toBe(true);
   expect(host.pending).toBe(0);

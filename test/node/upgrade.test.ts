@@ -16,7 +16,7 @@ const deletion: Request = { kind: "command", command: { kind: "delete", name: "a
 /** Node 3 holds everything too. */
 function hearThird(leader: Leader, format: number): void {
   const { lastIndex = 0, currentTerm: term = 0 } = leader.node.status() ?? {};
-  const said = { round: 0, matchIndex: toIndex(lastIndex), quiesced: false, hasReaders: false };
+  const said = { round: 0, matchIndex: toIndex(lastIndex), asleep: false, hasReaders: false };
   leader.hear({ type: "AppendEntriesAccepted", from: 3, to: 1, term, ...said, storageBytes: 0, format });
 }
 

@@ -8,7 +8,7 @@ const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember 
 });
 
 const status = (members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus => ({
-  ...{ name: "main", leader: 1, term: 1, commitIndex: 9, quiesced: false, followsWriters: false },
+  ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
   ...{ lastHandOver: null, storageFull: false, stoppedSubscriptions: [], configuration: null, members },
   ...status,
 });
@@ -48,13 +48,13 @@ test.each<[string, ClusterStatus, ClusterStatus, string[]]>([
     ["Node 2 (weur) has the whole log, and counts now."],
   ],
   ["a removed node", two, status([member(1)]), ["Node 2 (weur) was removed."]],
-  ["sleep", two, { ...two, quiesced: true }, ["The cluster fell asleep."]],
+  ["sleep", two, { ...two, asleep: true }, ["The cluster fell asleep."]],
 ])("the page tells of %s", (_, before, after, changes) => {
   expect(changesBetween(before, after)).toEqual(changes);
 });
 
 test("a sleeping cluster that stops answering did not wake up", () => {
-  const changes = changesBetween({ ...two, quiesced: true }, { ...two, leader: null });
+  const changes = changesBetween({ ...two, asleep: true }, { ...two, leader: null });
   expect(changes).not.toContain("The cluster woke up.");
 });
 

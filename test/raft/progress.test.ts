@@ -32,7 +32,7 @@ test("an unknown peer is probed at once", () => {
     sentRound: 0,
     sentCommit: 0,
     ackedRound: 0,
-    quiescedRound: 0,
+    asleepRound: 0,
     hasReaders: false,
     storageBytes: 0,
     format: firstFormat,

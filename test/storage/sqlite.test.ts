@@ -186,12 +186,12 @@ describe("damaged rows", () => {
     ["data", flip],
     ["checksum", "UPDATE entries SET checksum = checksum + 1 WHERE idx = ?"],
     ["term", "UPDATE entries SET term = term + 1 WHERE idx = ?"],
-  ])("are mended by a copy if their %s is wrong", (_, damage) => {
+  ])("are repaired by a copy if their %s is wrong", (_, damage) => {
     const { storage, database } = filled();
     const [copy] = storage.rows(toIndex(2), toIndex(2), 1, 1);
     database.sql.exec(damage, 2);
     expect(() => storage.rows(toIndex(2), toIndex(2), 1, 1)).toThrow("entry 2 is damaged");
-    expect(copy && storage.mend(copy)).toBe(true);
+    expect(copy && storage.repair(copy)).toBe(true);
     expect(storage.rows(toIndex(2), toIndex(2), 1, 1)).toEqual([copy]);
   });
 
@@ -206,8 +206,8 @@ describe("damaged rows", () => {
     expect(emptied?.data.length).toBeLessThan(copy?.data.length ?? 0);
     database.sql.exec(flip, 2);
     database.sql.exec(flip, 4);
-    expect(emptied && storage.mend(emptied)).toBe(false);
-    expect(storage.mend(noop(2))).toBe(false);
+    expect(emptied && storage.repair(emptied)).toBe(false);
+    expect(storage.repair(noop(2))).toBe(false);
     expect(storage.check(toIndex(0), toIndex(4), 10_000, 9).damaged).toEqual([2, 4]);
   });
 
@@ -237,9 +237,9 @@ describe("a row of an unknown kind", () => {
 describe("the mark of a leader that sleeps without a peer", () => {
   it("is read back with its round and the absent peers", () => {
     const storage = begun(memoryStorage());
-    const quiesce = { term: 1, leader: 1, index: lastIndex(storage), round: 7, absent: [3, 5] };
-    storage.write(persist({ quiesce }));
-    expect(storage.load()?.quiesceMark).toEqual(quiesce);
+    const sleep = { term: 1, leader: 1, index: lastIndex(storage), round: 7, absent: [3, 5] };
+    storage.write(persist({ sleep }));
+    expect(storage.load()?.sleepMark).toEqual(sleep);
   });
 });
 
@@ -292,7 +292,7 @@ describe("an append with a writer's sequence", () => {
     own.compact();
     if (damaged === "after") own.damage();
     expect(() => rowOf(own.storage)).toThrow("entry 2 is damaged");
-    expect(rowOf(other.storage).map((copy) => own.storage.mend(copy))).toEqual([true]);
+    expect(rowOf(other.storage).map((copy) => own.storage.repair(copy))).toEqual([true]);
     expect(readable(own.storage)).toEqual(readable(other.storage));
   });
 
@@ -300,6 +300,6 @@ describe("an append with a writer's sequence", () => {
     const [own, other] = [written(), written()];
     other.compact();
     own.damage();
-    expect(rowOf(other.storage).map((copy) => own.storage.mend(copy))).toEqual([false]);
+    expect(rowOf(other.storage).map((copy) => own.storage.repair(copy))).toEqual([false]);
   });
 });

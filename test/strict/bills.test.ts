@@ -54,7 +54,7 @@ describe("after many commits of positions", size.options, () => {
     for (const isEvicted of [false, true])
       for (const [name, work] of Object.entries(works))
         await vi.waitFor(async () => {
-          expect((await status()).quiesced).toBe(true);
+          expect((await status()).asleep).toBe(true);
           await cluster.platform.beginDay();
           if (isEvicted) await evict();
           // To crash one node starts the others again.

@@ -18,8 +18,7 @@ async function send(method: string, path: string, body: unknown): Promise<void> 
   expect(response.ok, await response.text()).toBe(true);
 }
 
-const untilAsleep = () =>
-  expect.poll(async () => (await statusOf(cluster.url)).quiesced, patience).toBe(true);
+const untilAsleep = () => expect.poll(async () => (await statusOf(cluster.url)).asleep, patience).toBe(true);
 
 /** Makes a stream with its subscriptions, and waits until the cluster sleeps. */
 async function subscribe(stream: string, configuration: object): Promise<void> {

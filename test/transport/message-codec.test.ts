@@ -8,7 +8,7 @@ import { decodeMessages, encodeMessages } from "../../src/transport/message-code
 const accepted: Message = {
   type: "AppendEntriesAccepted",
   ...{ from: 2, to: 1, term: 3, round: 4, matchIndex: toIndex(5) },
-  ...{ quiesced: false, hasReaders: true, storageBytes: 9_900_000_000, format: firstFormat + 1 },
+  ...{ asleep: false, hasReaders: true, storageBytes: 9_900_000_000, format: firstFormat + 1 },
 };
 
 test("a follower's answer says how large its storage is, and which entries it understands", () => {

@@ -10,7 +10,7 @@ const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember 
 function status(members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus {
   const voters = members.filter(({ part }) => part === "voter").map(({ id }) => id);
   return {
-    ...{ name: "main", leader: 1, term: 1, commitIndex: 9, quiesced: false, followsWriters: false },
+    ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
     ...{ lastHandOver: null, storageFull: false, stoppedSubscriptions: [], members },
     configuration: {
       ...{ index: 1, state: "stable", voters, outgoing: [], learners: [], leaving: [], forced: null },
@@ -32,7 +32,7 @@ describe("the health of a cluster", () => {
       "(out of memory)",
       status([member(1), member(2), member(3, { ...lost, error: "out of memory" })]),
     ],
-    ["well", "It sleeps", status(three, { quiesced: true })],
+    ["well", "It sleeps", status(three, { asleep: true })],
     ["warning", "node 3 (region-3) can't be reached", status([member(1), member(2), member(3, lost)])],
     [
       "warning",

@@ -20,7 +20,7 @@ const untilAsleep = (cluster: TestCluster) =>
 const alarmsOf = (cluster: TestCluster) =>
   Promise.all(cluster.members.map(({ id }) => cluster.inside(id, ({ storage }) => storage.getAlarm())));
 
-it("a quiesced cluster whose objects lost their memory goes on in its term, without an election", async () => {
+it("a sleeping cluster whose objects lost their memory goes on in its term, without an election", async () => {
   const cluster = await new TestCluster(3, env.DROWSY).bootstrap();
   await cluster.create("a");
   const leader = await cluster.leader();

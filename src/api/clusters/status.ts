@@ -157,7 +157,7 @@ export const statusOutput = z
       .openapi({ description: "The node that leads in the newest term, if one reports that." }),
     term: z.int().openapi({ description: "The newest term that a node knows." }),
     commit_index: z.int().openapi({ description: "The highest commit index that a node knows." }),
-    quiesced: z
+    asleep: z
       .boolean()
       .openapi({ description: "The leader and all members that answer sleep, with the same log." }),
     storage_full: z.boolean().openapi({
@@ -207,7 +207,7 @@ export const statusOutput = z
       leader: 1,
       term: 1,
       commit_index: 9,
-      quiesced: false,
+      asleep: false,
       storage_full: false,
       stopped_subscriptions: [],
       follows_writers: true,
@@ -248,7 +248,7 @@ async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.
     leader: leader?.identity.id ?? null,
     term: Math.max(0, ...statuses.map(({ currentTerm }) => currentTerm)),
     commit_index: Math.max(0, ...statuses.map(({ commitIndex }) => commitIndex)),
-    quiesced:
+    asleep:
       leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
     storage_full: leader?.measures?.storageIsFull ?? false,
     ...(seen.limit && { account_limit: describeLimit(seen.limit, Date.now()) }),

@@ -181,8 +181,8 @@ const storage: readonly MemberMetric[] = [
   metric("gauge", "damaged_rows", "Damaged rows that no copy has replaced yet.", ({ measures }) =>
     one(measures.damagedRows),
   ),
-  counter("mended_rows", "Damaged rows that copies of other members have replaced", ({ measures }) =>
-    one(measures.mendedRows),
+  counter("repaired_rows", "Damaged rows that copies of other members have replaced", ({ measures }) =>
+    one(measures.repairedRows),
   ),
   counter("broken_invariants", "Errors in the bookkeeping of its isolate", ({ measures }) =>
     one(measures.brokenInvariants),

@@ -63,7 +63,7 @@ export async function wake(trial: Trial): Promise<readonly Finding[]> {
   const what = "wake from sleep";
   const { region } = await leaderOf(trial);
   const deadline = performance.now() + sleepPatienceMs;
-  while (!(await statusOf(trial)).quiesced) {
+  while (!(await statusOf(trial)).asleep) {
     if (performance.now() > deadline)
       return [checked(what, false, `still awake after ${span(sleepPatienceMs)}`)];
     await pause(pollMs, trial.signal);

@@ -37,7 +37,7 @@ const bytesMax = 16_777_216;
 const fetchesMax = 4;
 
 /** The parts of volumes that were read last, for all readers of a node. */
-export class Shelf {
+export class PartCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
   readonly #pace: Pace | null;
   /** The one that was used last comes last. */

@@ -11,7 +11,7 @@ import {
   takeWithin,
 } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
-import type { PlacedPart, Shelf } from "./part-cache.ts";
+import type { PartCache, PlacedPart } from "./part-cache.ts";
 
 /** What is read is in volumes, and these parts of them must be fetched first. */
 export class PartsMissing extends Error {
@@ -34,11 +34,11 @@ const volumesMax = 16;
  */
 export class Reading {
   readonly #storage: Storage;
-  readonly #shelf: Shelf;
+  readonly #shelf: PartCache;
   readonly #upTo: Index;
   readonly view: LogView;
 
-  constructor(storage: Storage, shelf: Shelf, upTo: Index) {
+  constructor(storage: Storage, shelf: PartCache, upTo: Index) {
     this.#storage = storage;
     this.#shelf = shelf;
     this.#upTo = upTo;

@@ -45,9 +45,9 @@ export class Reclaimer {
 
   /** Called now and then. */
   review(): void {
-    const { role, quiesce, commitIndex } = this.#parts.raft.state;
+    const { role, sleep, commitIndex } = this.#parts.raft.state;
     if (role.name !== "leader") this.#seen = null;
-    if (role.name !== "leader" || quiesce !== null) return;
+    if (role.name !== "leader" || sleep !== null) return;
     this.#seen ??= commitIndex;
     this.#notice(this.#seen);
     const now = this.#parts.now();

@@ -36,9 +36,9 @@ export class Compaction {
 
   /** Looks for dead records, now and then or `atOnce`. `now` is on the clock of consensus. `isShort`: room is worth more than a tail. */
   look(now: number, atOnce: boolean, isShort: boolean): void {
-    const { snapshot, lastIndex, quiesce } = this.#raft.state;
+    const { snapshot, lastIndex, sleep } = this.#raft.state;
     const isDue = now >= this.#lookAt || atOnce || isShort;
-    if (quiesce !== null || !isDue) return;
+    if (sleep !== null || !isDue) return;
     this.#lookAt = now + lookEveryMs;
     const freeing = this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0;
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);

@@ -23,7 +23,7 @@ const lookPauseMs = 10_000;
  * in case its predecessor was lost before it told. A cluster without subscriptions tells nothing. It looks for
  * subscriptions only if its leader is new or a document was written.
  */
-export class News {
+export class Notifier {
   readonly #raft: Raft;
   readonly #host: Host;
   readonly #answered: () => void;

@@ -50,11 +50,11 @@ export class Scrubber {
   /** Damaged rows that another member has removed, or their records. So no reader needs them, and they go here too in time. */
   readonly #needless = new Set<Index>();
   /** Rows that copies have replaced. */
-  mended = 0;
+  repaired = 0;
 
   constructor(parts: ScrubberParts) {
     this.#parts = parts;
-    this.#hasSlept = parts.raft.state.quiesce !== null;
+    this.#hasSlept = parts.raft.state.sleep !== null;
   }
 
   /** Damaged rows that no copy has replaced yet. */
@@ -85,9 +85,9 @@ export class Scrubber {
 
   /** Called with each group. A node that sleeps reads and asks nothing. */
   review(): void {
-    const { quiesce, commitIndex } = this.#parts.raft.state;
-    if (quiesce !== null) this.#hasSlept = true;
-    if (quiesce !== null || commitIndex === 0) return;
+    const { sleep, commitIndex } = this.#parts.raft.state;
+    if (sleep !== null) this.#hasSlept = true;
+    if (sleep !== null || commitIndex === 0) return;
     const now = this.#parts.now();
     if (now >= this.#dueAt) this.#check(now, commitIndex);
     if (this.#damaged.size === 0) return;
@@ -138,10 +138,10 @@ export class Scrubber {
 
   /** `copy`: that of another member; null: it has removed the row. */
   #settle(index: Index, copy: Entry | null): void {
-    const isMended = copy !== null && this.#parts.storage.mend(copy);
+    const isRepaired = copy !== null && this.#parts.storage.repair(copy);
     const isNeedless = copy === null || hasLostRecords(copy);
-    if ((!isMended && !isNeedless) || !this.#damaged.delete(index)) return;
-    if (isMended) this.mended += 1;
+    if ((!isRepaired && !isNeedless) || !this.#damaged.delete(index)) return;
+    if (isRepaired) this.repaired += 1;
     else this.#needless.add(index);
   }
 }

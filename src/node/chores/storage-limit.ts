@@ -21,7 +21,7 @@ const reliefBytes = 131_072;
  * Whether the storage of the members has room for an entry, as the leader decides it. The fullest member counts, of those
  * that keep up with the leader: none may come to a point at which it can't even write what makes room.
  */
-export class Room {
+export class StorageLimit {
   /** Measures the storage of this node. */
   readonly gauge: Gauge;
   /** At this size a storage takes no more records, bytes. */

@@ -40,8 +40,8 @@ export class Sweeper {
    * because a leader with peers has one for its heartbeats.
    */
   get reviewAt(): number | null {
-    const { role, quiesce } = this.#raft.state;
-    return role.name === "leader" && role.peers.size === 0 && quiesce === null ? this.#dueAt : null;
+    const { role, sleep } = this.#raft.state;
+    return role.name === "leader" && role.peers.size === 0 && sleep === null ? this.#dueAt : null;
   }
 
   /**
@@ -49,8 +49,8 @@ export class Sweeper {
    * other; false: the leader accepts no more.
    */
   review(now: number, wallNow: number, write: (entry: LogEntry) => boolean): void {
-    const { role, lastIndex, quiesce } = this.#raft.state;
-    if (role.name !== "leader" || quiesce !== null || now < this.#dueAt) return;
+    const { role, lastIndex, sleep } = this.#raft.state;
+    if (role.name !== "leader" || sleep !== null || now < this.#dueAt) return;
     this.#dueAt = now + intervalMs;
     if (this.#lastIndex >= this.#cycleEnd) this.#begin(lastIndex);
     const { changed, turns: logsMax } = this.#looks.next(lastIndex);

@@ -26,7 +26,7 @@ import type {
   Rows,
   RowsQuery,
 } from "../../transport/protocol.ts";
-import { Shelf } from "../archive/part-cache.ts";
+import { PartCache } from "../archive/part-cache.ts";
 import { lost, PartsMissing, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
 
@@ -40,7 +40,7 @@ const LOGS_MAX = 200;
 const FORKS_MAX = 1_000;
 
 /** For nodes without an archive. */
-const emptyShelf = new Shelf(null);
+const emptyCache = new PartCache(null);
 
 /**
  * Answers a query from a node's own rows, and from parts of volumes on the shelf, as of `upTo`. `PartsMissing` if more parts must be
@@ -50,7 +50,7 @@ export function resultOf(
   query: Query,
   storage: Storage,
   upTo: Index,
-  shelf = emptyShelf,
+  shelf = emptyCache,
 ): QueryResult | PartsMissing {
   try {
     return evaluate(query, storage, upTo, shelf);
@@ -61,7 +61,7 @@ export function resultOf(
 }
 
 /** As `resultOf`, but throws `PartsMissing`. */
-export function evaluate(query: Query, storage: Storage, upTo: Index, shelf = emptyShelf): QueryResult {
+export function evaluate(query: Query, storage: Storage, upTo: Index, shelf = emptyCache): QueryResult {
   if (query.kind === "names") return { kind: "names", names: storage.names({ ...query, upTo }) };
   if (query.kind === "rows") return rows(query, storage, upTo);
   if (query.kind === "usage") return usageOf(query, storage, upTo);

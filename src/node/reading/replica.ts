@@ -5,7 +5,7 @@ import type { Index } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";
 import type { Pace } from "../../transport/pace.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../transport/protocol.ts";
-import type { PartsReader, Shelf } from "../archive/part-cache.ts";
+import type { PartCache, PartsReader } from "../archive/part-cache.ts";
 import type { PartsMissing } from "../archive/reading.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 import { resultOf } from "./queries.ts";
@@ -16,10 +16,10 @@ export class Replica {
   readonly pace: Pace;
   readonly #raft: Raft;
   readonly #storage: Storage;
-  readonly #shelf: Shelf;
+  readonly #shelf: PartCache;
   readonly #scrubber: Scrubber;
 
-  constructor(raft: Raft, storage: Storage, shelf: Shelf, scrubber: Scrubber, pace: Pace) {
+  constructor(raft: Raft, storage: Storage, shelf: PartCache, scrubber: Scrubber, pace: Pace) {
     this.pace = pace;
     this.#raft = raft;
     this.#storage = storage;
@@ -71,7 +71,7 @@ export class Replica {
     return this.#scrubber.intact(() => resultOf(query, this.#storage, upTo, this.#shelf));
   }
 
-  /** As `Shelf.fetch`. */
+  /** As `PartCache.fetch`. */
   fetch({ places }: PartsMissing, reader: PartsReader): void {
     this.#shelf.fetch(places, reader);
   }

@@ -13,10 +13,10 @@ import type {
   RecoverRequest,
   Request,
 } from "../../transport/protocol.ts";
-import type { News } from "../chores/notifier.ts";
+import type { Notifier } from "../chores/notifier.ts";
 import type { Placement } from "../chores/placement.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
-import type { Room } from "../chores/storage-limit.ts";
+import type { StorageLimit } from "../chores/storage-limit.ts";
 import type { Host } from "../host.ts";
 import type { Tally } from "../measures.ts";
 import type { RecentLogs } from "../reading/recent.ts";
@@ -57,12 +57,12 @@ export interface MemberParts {
   readonly replica: Replica;
   readonly intact: Scrubber["intact"];
   readonly raft: Raft;
-  readonly room: Room;
+  readonly room: StorageLimit;
   readonly pace: Pace;
   readonly quotas: Quotas;
   readonly waiting: Waiting;
   readonly placement: Placement;
-  readonly news: News;
+  readonly news: Notifier;
   readonly tally: Tally;
   /** The logs after all entries of the leader. */
   readonly logs: RecentLogs;

@@ -22,9 +22,9 @@ export function changesBetween(before: ClusterStatus, after: ClusterStatus): rea
     ...before.members.filter(({ id }) => !present.has(id)).map((member) => `${named(member)} was removed.`),
     ...leadershipChange(before, after),
     // If the leader does not answer, it is not known whether the cluster sleeps.
-    ...(before.quiesced === after.quiesced || before.leader === null || after.leader === null
+    ...(before.asleep === after.asleep || before.leader === null || after.leader === null
       ? []
-      : [after.quiesced ? "The cluster fell asleep." : "The cluster woke up."]),
+      : [after.asleep ? "The cluster fell asleep." : "The cluster woke up."]),
   ];
 }
 

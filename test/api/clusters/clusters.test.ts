@@ -211,7 +211,7 @@ describe("the status of a cluster", () => {
     const started = { state: "started", term: 1, clock: api.nodes.clock, ...indexes, ...awake, ...load };
     const follows = { silent_ms: 5, mode: "replicate", append_share: 0 };
     expect(json).toEqual({
-      ...{ name: "main", leader: 2, term: 1, commit_index: 1, quiesced: false },
+      ...{ name: "main", leader: 2, term: 1, commit_index: 1, asleep: false },
       ...{
         storage_full: false,
         stopped_subscriptions: [],
@@ -261,15 +261,15 @@ describe("the status of a cluster", () => {
     expect(await woken("/v1/clusters/main")).toEqual([]);
   });
 
-  test("is quiesced once all that answer sleep", async () => {
+  test("is asleep once all that answer sleep", async () => {
     await api.send("PUT", "/v1/logs/a");
-    const quiesced = async () => (await api.send("GET", "/v1/clusters/main")).json.quiesced;
+    const asleep = async () => (await api.send("GET", "/v1/clusters/main")).json.asleep;
     api.nodes.asleep.add("main/1").add("main/2");
-    expect(await quiesced()).toBe(false);
+    expect(await asleep()).toBe(false);
     api.nodes.asleep.add("main/3");
-    expect(await quiesced()).toBe(true);
+    expect(await asleep()).toBe(true);
     api.nodes.down.add("main/3");
-    expect(await quiesced()).toBe(true);
+    expect(await asleep()).toBe(true);
   });
 });
 

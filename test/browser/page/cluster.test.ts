@@ -165,7 +165,7 @@ test("if most nodes are lost, the page says why, what to do, and shows what the 
   await log.create();
   await log.append({ data: "still here" });
   // Followers learn a little later that it is committed.
-  await vi.waitUntil(async () => (await cluster.status()).quiesced, { timeout: 30_000, interval: 200 });
+  await vi.waitUntil(async () => (await cluster.status()).asleep, { timeout: 30_000, interval: 200 });
   const { configuration } = await cluster.status();
   const [left, ...others] = configuration?.voters ?? [];
   for (const node of others) await fetch(`${local.url}/lose/${node}`, { method: "POST" });

@@ -68,10 +68,10 @@ test.for([
     members.map(({ counters }) => [counters?.calls, counters?.rows]);
   const expectSleep = async () => {
     const before = await status();
-    expect(before.quiesced).toBe(true);
+    expect(before.asleep).toBe(true);
     await look();
     const after = await status();
-    expect(after.quiesced).toBe(true);
+    expect(after.asleep).toBe(true);
     expect(work(after)).toEqual(work(before));
   };
   await vi.waitFor(expectSleep, { timeout: 30_000, interval: 100 });

@@ -28,9 +28,9 @@ export const mutants: readonly Mutant[] = [
     fault: 'if (batch !== null) return { kind: "next" };',
   },
   {
-    name: "damaged rows are never mended",
+    name: "damaged rows are never repaired",
     file: "src/node/chores/scrubber.ts",
-    original: "if (quiesce !== null || commitIndex === 0) return;",
+    original: "if (sleep !== null || commitIndex === 0) return;",
     fault: "return;",
   },
   {

@@ -27,7 +27,7 @@ export function flipBits(directory: string, victim: number, random: Random): voi
 }
 
 /** The damaged rows of which another node has a good copy. */
-export function unmended(replicas: readonly Replica[]): readonly string[] {
+export function unrepaired(replicas: readonly Replica[]): readonly string[] {
   const copies = new Set(replicas.flatMap(({ rows }) => rows.filter(isIntactRow).map(placeOf)));
   return replicas.flatMap(({ node, rows }) =>
     rows

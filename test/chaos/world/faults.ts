@@ -111,7 +111,7 @@ async function strike(scene: Scene, { kind, place }: FaultPlan): Promise<void> {
 /** Lets the cluster fall asleep, but does not insist if something keeps it awake. */
 async function whileAsleep(scene: Scene, act: () => Promise<void>): Promise<void> {
   scene.isLull = true;
-  const isAsleep = async () => (await statusOf(scene.cluster.url)).quiesced;
+  const isAsleep = async () => (await statusOf(scene.cluster.url)).asleep;
   if (await until(isAsleep, asleepMs)) scene.marks.count("cluster asleep");
   await act();
   scene.isLull = false;

@@ -68,7 +68,7 @@ export class Cluster {
       const log = entriesOf(logs[id] ?? []);
       const currentTerm = currentTerms[id] ?? log.at(-1)?.term ?? 0;
       const hardState = { currentTerm, votedFor: votes[id] ?? null };
-      const image = { hardState, quiesceMark: null, snapshot: noSnapshot, log };
+      const image = { hardState, sleepMark: null, snapshot: noSnapshot, log };
       const told = trace === undefined ? null : (event: RaftEvent): void => trace(id, event);
       return new TestNode({ ...shared, id, random: random(id), image, trace: told });
     });

@@ -4,7 +4,7 @@ import {
   type HardState,
   type Index,
   type LogReader,
-  type QuiesceMark,
+  type SleepMark,
   type SnapshotMark,
   type Term,
   toIndex,
@@ -13,21 +13,18 @@ import {
 /** All that a node stores, as immutable values, so that the written and the durable state can differ. */
 export interface Image {
   readonly hardState: HardState;
-  readonly quiesceMark: QuiesceMark | null;
+  readonly sleepMark: SleepMark | null;
   readonly snapshot: SnapshotMark;
   /** In order. Up to the snapshot's end some may be missing. */
   readonly log: readonly Entry[];
 }
 
 /** The image after a write: hard state, sleep, truncation, snapshot, entries, in that order. */
-export function written(
-  image: Image,
-  { hardState, quiesce, truncateFrom, snapshot, append }: Persist,
-): Image {
+export function written(image: Image, { hardState, sleep, truncateFrom, snapshot, append }: Persist): Image {
   const kept = truncateFrom === null ? image.log : image.log.filter(({ index }) => index < truncateFrom);
   return {
     hardState: hardState ?? image.hardState,
-    quiesceMark: quiesce === "awake" ? null : (quiesce ?? image.quiesceMark),
+    sleepMark: sleep === "awake" ? null : (sleep ?? image.sleepMark),
     snapshot: snapshot?.mark ?? image.snapshot,
     log: [...kept, ...(snapshot?.rows ?? []), ...append],
   };

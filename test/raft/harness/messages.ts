@@ -66,19 +66,19 @@ function craft(head: Envelope) {
       entries: fields.entries ?? [],
       commitIndex: toIndex(fields.commitIndex ?? 0),
       round: fields.round ?? 0,
-      quiesce: fields.quiesce ?? false,
+      sleep: fields.sleep ?? false,
     }),
     accepted: (
       matchIndex: number,
       round = 0,
-      quiesced = false,
+      asleep = false,
       format = newestFormat,
     ): AppendEntriesAccepted => ({
       type: "AppendEntriesAccepted",
       ...head,
       round,
       matchIndex: toIndex(matchIndex),
-      quiesced,
+      asleep,
       hasReaders: false,
       storageBytes: 0,
       format,
@@ -137,5 +137,5 @@ interface AppendFields {
   readonly entries?: readonly Entry[];
   readonly commitIndex?: number;
   readonly round?: number;
-  readonly quiesce?: boolean;
+  readonly sleep?: boolean;
 }

@@ -6,8 +6,8 @@ import type { CommitRegister } from "./commits.ts";
 import type { DecisionRegister } from "./decision-register.ts";
 import { type EntryRegister, entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
-import type { QuiesceRegister } from "./quiesce-register.ts";
 import { isQuorum } from "./quorums.ts";
+import type { SleepRegister } from "./sleep-register.ts";
 import type { SnapshotRegister } from "./snapshots.ts";
 import type { TermRegister } from "./terms.ts";
 import { diskOf, type Witness, type Witnesses } from "./witnesses.ts";
@@ -18,7 +18,7 @@ export interface Registers {
   readonly terms: TermRegister;
   readonly commits: CommitRegister;
   readonly snapshots: SnapshotRegister;
-  readonly quiesce: QuiesceRegister;
+  readonly sleep: SleepRegister;
   readonly decisions: DecisionRegister;
 }
 
@@ -46,7 +46,7 @@ export class Departures {
   /** A message leaves a node: what it claims must be durable by now. */
   left(message: Message, isStale: boolean): void {
     if (message.type === "AppendEntriesAccepted" || message.type === "AppendEntriesRejected")
-      this.#registers.quiesce.roundAnswered(message);
+      this.#registers.sleep.roundAnswered(message);
     switch (message.type) {
       case "AppendEntries":
         this.#appendLeft(message, isStale);
@@ -89,7 +89,7 @@ export class Departures {
     this.#registers.terms.lead(term, from);
     const witness = this.#witnesses.of(from);
     const { onDisk } = diskOf(witness);
-    this.#registers.quiesce.appendLeft(message, isStale ? null : onDisk.quiesceMark);
+    this.#registers.sleep.appendLeft(message, isStale ? null : onDisk.sleepMark);
     // The entry before may be one that only the leader has, and that it never sent.
     let chain =
       this.#registers.entries.chain(prevTerm, prevIndex) ??
@@ -138,7 +138,7 @@ export class Departures {
       `node ${from} accepts ${matchIndex}, which was not sent in term ${term}`);
     const witness = this.#witnesses.of(from);
     const { hardState, log } = diskOf(witness).onDisk;
-    this.#registers.quiesce.acceptedLeft(message);
+    this.#registers.sleep.acceptedLeft(message);
     const overtaken = hardState.currentTerm > term && witness.everWritten.has(claim);
     const durable = log.chains[matchIndex] === claim || (matchIndex > 0 && overtaken);
     require(durable, "durable before acknowledged", () =>

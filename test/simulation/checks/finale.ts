@@ -39,7 +39,7 @@ export class Finale {
     world.trace.say(world.scheduler.now, () => "the faults are over, but for a minority's links");
     this.#heal();
     if (world.plan.clients.changers > 0) this.#letRequestsEnd();
-    if (world.plan.sleepsAtEnd) this.#becomeQuiesced();
+    if (world.plan.sleepsAtEnd) this.#fallAsleep();
     if (world.plan.sleepsAtEnd && world.random.chance(0.5)) this.#sleepWithoutOne();
     const quorum = this.#strandMinority();
     this.#probe("probe-of-quorum", quorum);
@@ -78,14 +78,14 @@ export class Finale {
    * Whatever the faults left behind, a cluster without requests falls asleep. Only a later event can notice that an
    * alarm was lost just before, so there are some: reads that wake no node. All members but `away` must hold the whole log then.
    */
-  #becomeQuiesced(away: Machine | null = null): void {
+  #fallAsleep(away: Machine | null = null): void {
     const { scheduler, plan, oracle } = this.#ground.world;
     const { electionTimeoutMs, sleepAfterMs } = plan.options;
     const patienceMs =
       2 * timeoutsMax * electionTimeoutMs + 4 * sleepAfterMs + this.#catchUpMs() + this.#archivingMs();
     const isAsleep = (): boolean =>
       this.#members().every(
-        (machine) => machine === away || machine.storage.onDisk.quiesceMark?.index === oracle.commits.last,
+        (machine) => machine === away || machine.storage.onDisk.sleepMark?.index === oracle.commits.last,
       );
     const ask = (): void => this.#askAll(this.#ground.machines, "local");
     this.#untilAsked(scheduler.now + patienceMs, plan.clock.alarmLostAfterMs + 1, ask, "sleep", isAsleep);
@@ -99,10 +99,10 @@ export class Finale {
     if (!this.#canDecide(others)) return;
     network.cutOff(away.id);
     this.#probe("probe-without-one", others);
-    this.#becomeQuiesced(away);
+    this.#fallAsleep(away);
     if (world.random.chance(0.5)) for (const machine of machines) machine.crash(0, Number.POSITIVE_INFINITY);
     network.joinAll();
-    this.#becomeQuiesced();
+    this.#fallAsleep();
   }
 
   #straggle(): void {
@@ -260,7 +260,7 @@ export class Finale {
     return machines.filter(({ id }) => voters.includes(id));
   }
 
-  /** First time passes: a call that a fault took is known to have failed only later, and the next heartbeat mends it. */
+  /** First time passes: a call that a fault took is known to have failed only later, and the next heartbeat repairs it. */
   #hearSoon(): void {
     const { world, histories } = this.#ground;
     const { scheduler, plan } = world;

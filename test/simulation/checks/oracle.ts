@@ -11,9 +11,9 @@ import { DecisionRegister } from "./decision-register.ts";
 import { Departures } from "./departures.ts";
 import { EntryRegister, entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
-import { QuiesceRegister } from "./quiesce-register.ts";
 import { areNeighbours, isQuorum } from "./quorums.ts";
 import type { Committed } from "./replay.ts";
+import { SleepRegister } from "./sleep-register.ts";
 import { SnapshotRegister } from "./snapshots.ts";
 import { TermRegister } from "./terms.ts";
 import { diskOf, type Witness, Witnesses } from "./witnesses.ts";
@@ -27,7 +27,7 @@ export class Oracle {
   readonly terms = new TermRegister();
   readonly commits = new CommitRegister();
   readonly #snapshots: SnapshotRegister;
-  readonly quiesce = new QuiesceRegister();
+  readonly sleep = new SleepRegister();
   readonly #decisions = new DecisionRegister();
   readonly #witnesses = new Witnesses();
   readonly #departures: Departures;
@@ -36,10 +36,10 @@ export class Oracle {
 
   constructor(options: Pick<Options, "appendBytesMax">, marks: Marks) {
     this.#marks = marks;
-    const { entries, terms, commits, quiesce } = this;
+    const { entries, terms, commits, sleep } = this;
     const snapshots = new SnapshotRegister(entries, commits, options, marks);
     this.#snapshots = snapshots;
-    const registers = { entries, terms, commits, snapshots, quiesce, decisions: this.#decisions };
+    const registers = { entries, terms, commits, snapshots, sleep, decisions: this.#decisions };
     this.#departures = new Departures(registers, this.#witnesses, options, marks);
   }
 
@@ -89,8 +89,8 @@ export class Oracle {
     witness.role = "follower";
     witness.isFailing = false;
     witness.term = disk.onDisk.hardState.currentTerm;
-    witness.bootMark = disk.onDisk.quiesceMark;
-    this.quiesce.restarted(id, disk.onDisk.quiesceMark);
+    witness.bootMark = disk.onDisk.sleepMark;
+    this.sleep.restarted(id, disk.onDisk.sleepMark);
   }
 
   /** A node has taken a step, and this is its status. */
@@ -115,9 +115,9 @@ export class Oracle {
     witness.configuration = configuration;
     if (commitIndex !== witness.commitIndex) this.#committed(witness, commitIndex, [before, configuration]);
     this.#requireOneChange(witness);
-    const allAsleep = this.quiesce.stepped(id, status, diskOf(witness).written.quiesceMark);
+    const allAsleep = this.sleep.stepped(id, status, diskOf(witness).written.sleepMark);
     if (allAsleep) this.#marks.count("reached: the cluster slept");
-    if (allAsleep && diskOf(witness).written.quiesceMark?.absent)
+    if (allAsleep && diskOf(witness).written.sleepMark?.absent)
       this.#marks.count("reached: the cluster slept without a member");
     if (allAsleep) return "all asleep";
     return leads && !resumed ? "elected" : null;
@@ -135,7 +135,7 @@ export class Oracle {
   }
 
   #resumed({ id, bootMark }: Witness, status: Status): void {
-    this.quiesce.resumed(id, status, bootMark);
+    this.sleep.resumed(id, status, bootMark);
     this.#marks.count("reached: a leader resumed its term after a restart");
   }
 
@@ -146,7 +146,7 @@ export class Oracle {
     const inForce = [configuration, witness.configuration ?? configuration];
     require(inForce.some((one) => isQuorum(one, hasVoted)), "elected by a quorum", () =>
       `node ${id} leads term ${term} with too few votes`);
-    if (this.quiesce.isReplaced(term, id))
+    if (this.sleep.isReplaced(term, id))
       this.#marks.count("reached: a dead leader was replaced after a wake");
     this.terms.lead(term, id);
     this.commits.elected(id, term, diskOf(witness).written.log);
@@ -211,8 +211,8 @@ export class Oracle {
    * Entries count only once they are durable. A leader that woke, wrote an entry, and lost both, sleeps on in its
    * term. It may write another entry in that place, because no node has seen the first.
    */
-  #durable({ id, votes }: Witness, { persist: { hardState, quiesce, append }, chains }: Written): void {
-    if (quiesce !== null && quiesce !== "awake") this.quiesce.durable(id, quiesce);
+  #durable({ id, votes }: Witness, { persist: { hardState, sleep, append }, chains }: Written): void {
+    if (sleep !== null && sleep !== "awake") this.sleep.durable(id, sleep);
     if (hardState !== null) votes.set(hardState.currentTerm, hardState.votedFor);
     for (const [i, entry] of append.entries()) this.entries.add(entry, chains[i] as Chain);
   }

@@ -1,4 +1,4 @@
-import { Shelf } from "../../../src/node/archive/part-cache.ts";
+import { PartCache } from "../../../src/node/archive/part-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
 import type { Index } from "../../../src/raft/types.ts";
 import type { Storage } from "../../../src/storage/contract.ts";
@@ -15,7 +15,7 @@ type Find = (name: string) => Uint8Array | undefined;
 
 /** The result of a query from a node's rows and, for what is archived, from the bucket. */
 function readWhole(query: Query, storage: Storage, upTo: Index, find: Find): QueryResult {
-  const shelf = new Shelf({
+  const shelf = new PartCache({
     get: (name, offset, length, done) => done(find(name)?.slice(offset, offset + length) ?? null),
   });
   for (;;) {

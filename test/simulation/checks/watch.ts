@@ -1,4 +1,4 @@
-import type { NodeId, QuiesceMark } from "../../../src/raft/types.ts";
+import type { NodeId, SleepMark } from "../../../src/raft/types.ts";
 import type { HandOver, Status } from "../../../src/transport/status.ts";
 import type { Disk } from "../world/disk.ts";
 import type { World } from "../world/world.ts";
@@ -6,7 +6,7 @@ import { require } from "./finding.ts";
 
 /** What a sleeping node does not change. */
 interface Stillness {
-  readonly mark: QuiesceMark | null;
+  readonly mark: SleepMark | null;
   readonly deeds: number;
   /** What it wrote for consensus. It may still remove dead rows. */
   readonly persisted: number;
@@ -36,7 +36,7 @@ export class Watch {
   }
 
   stillness(): Stillness {
-    return { mark: this.#disk.written.quiesceMark, deeds: this.deeds, persisted: this.#disk.persisted };
+    return { mark: this.#disk.written.sleepMark, deeds: this.deeds, persisted: this.#disk.persisted };
   }
 
   /** A node that sleeps through a step does nothing in it. */

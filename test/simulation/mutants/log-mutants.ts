@@ -127,8 +127,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a leader without peers never sweeps",
     suits: ({ nodes, clients }) => nodes === 1 && clients.expirers > 0,
     file: "src/node/chores/sweeper.ts",
-    original: "role.peers.size === 0 && quiesce === null",
-    fault: "role.peers.size < 0 && quiesce === null",
+    original: "role.peers.size === 0 && sleep === null",
+    fault: "role.peers.size < 0 && sleep === null",
   },
   {
     name: "trimmed records stay where the trim was left out of a snapshot",

@@ -186,13 +186,13 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a node that wakes leaves its mark on the disk",
     file: "src/raft/sleep.ts",
-    original: "  state.quiesce = null;\n  state.effects.quiesceChanged = true;",
-    fault: "  state.quiesce = null;",
+    original: "  state.sleep = null;\n  state.effects.sleepChanged = true;",
+    fault: "  state.sleep = null;",
   },
   {
     name: "a leader that wakes sends before its disk says so",
     file: "src/raft/ready.ts",
-    original: "return hardState === null && quiesce === null &&",
+    original: "return hardState === null && sleep === null &&",
     fault: "return hardState === null &&",
   },
   {
@@ -204,14 +204,14 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a leader sleeps before all have said that they do",
     file: "src/raft/sleep.ts",
-    original: "every(({ quiescedRound }) => quiescedRound >= round)",
-    fault: "every(({ quiescedRound }) => quiescedRound >= 0)",
+    original: "every(({ asleepRound }) => asleepRound >= round)",
+    fault: "every(({ asleepRound }) => asleepRound >= 0)",
   },
   {
     name: "an answer to an earlier rest counts for this one",
     file: "src/raft/answers.ts",
-    original: "progress.quiescedRound = Math.max(progress.quiescedRound, message.round);",
-    fault: "progress.quiescedRound = leader.reads.round;",
+    original: "progress.asleepRound = Math.max(progress.asleepRound, message.round);",
+    fault: "progress.asleepRound = leader.reads.round;",
   },
   {
     name: "a node that was woken never sets its alarm",
@@ -246,8 +246,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "an absent member is put to sleep",
     file: "src/raft/replicate.ts",
-    original: "leader.quiesceRound !== null && !progress.isAbsent",
-    fault: "leader.quiesceRound !== null",
+    original: "leader.sleepRound !== null && !progress.isAbsent",
+    fault: "leader.sleepRound !== null",
   },
   {
     name: "a silent member keeps the cluster awake",
@@ -258,14 +258,14 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a follower that needs its leader sleeps on",
     file: "src/raft/raft.ts",
-    original: "    if (state.quiesce !== null) wake(state, now);\n    else if",
-    fault: '    if (state.quiesce !== null && state.role.name === "leader") wake(state, now);\n    else if',
+    original: "    if (state.sleep !== null) wake(state, now);\n    else if",
+    fault: '    if (state.sleep !== null && state.role.name === "leader") wake(state, now);\n    else if',
   },
   {
     name: "a late heartbeat puts a node to sleep that holds more",
     file: "src/raft/receive.ts",
-    original: "if (message.quiesce && lastNewIndex === state.lastIndex) {",
-    fault: "if (message.quiesce) {",
+    original: "if (message.sleep && lastNewIndex === state.lastIndex) {",
+    fault: "if (message.sleep) {",
   },
   {
     name: "a member that has not heard of a change hears no new member",
@@ -295,7 +295,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a leader does not hear that it was given up",
     file: "src/raft/election.ts",
-    original: 'if (state.role.name === "leader" && state.quiesce === null && !wasGivenUp) return;',
+    original: 'if (state.role.name === "leader" && state.sleep === null && !wasGivenUp) return;',
     fault: 'if (state.role.name === "leader") return;',
   },
   {

@@ -8,7 +8,7 @@ import {
   type HardState,
   type Index,
   noSnapshot,
-  type QuiesceMark,
+  type SleepMark,
   type SnapshotMark,
   type Term,
 } from "../../../src/raft/types.ts";
@@ -44,14 +44,14 @@ export interface Written {
 export class Image {
   readonly log = new ChainedLog();
   hardState: HardState = { currentTerm: 0, votedFor: null };
-  quiesceMark: QuiesceMark | null = null;
+  sleepMark: SleepMark | null = null;
   /** The configurations of the log, in order. */
   configurations: PlacedConfiguration[] = [];
   snapshot: SnapshotMark = noSnapshot;
 
   apply({ persist, filled, chains }: Written): void {
     if (persist.hardState !== null) this.hardState = persist.hardState;
-    if (persist.quiesce !== null) this.quiesceMark = persist.quiesce === "awake" ? null : persist.quiesce;
+    if (persist.sleep !== null) this.sleepMark = persist.sleep === "awake" ? null : persist.sleep;
     const { truncateFrom, snapshot } = persist;
     if (truncateFrom !== null) {
       this.log.truncate(truncateFrom);
@@ -67,7 +67,7 @@ export class Image {
   become(other: Image): void {
     this.hardState = other.hardState;
     this.snapshot = other.snapshot;
-    this.quiesceMark = other.quiesceMark;
+    this.sleepMark = other.sleepMark;
     this.log.become(other.log);
     this.configurations = [...other.configurations];
   }
@@ -166,7 +166,7 @@ export class Disk implements Storage {
   /** Whether the storage gives back what was written. */
   isSound(): boolean {
     const boot = this.#inner.load();
-    const { log, hardState, quiesceMark, snapshot } = this.onDisk;
+    const { log, hardState, sleepMark, snapshot } = this.onDisk;
     if (boot === null) return log.lastIndex === 0;
     return (
       boot.snapshot.index === snapshot.index &&
@@ -174,7 +174,7 @@ export class Disk implements Storage {
       boot.snapshot.readableIndex === snapshot.readableIndex &&
       boot.hardState.currentTerm === hardState.currentTerm &&
       boot.hardState.votedFor === hardState.votedFor &&
-      isSameMark(boot.quiesceMark, quiesceMark) &&
+      isSameMark(boot.sleepMark, sleepMark) &&
       boot.lastIndex === log.lastIndex &&
       boot.lastTerm === log.terms[log.lastIndex]
     );
@@ -289,8 +289,8 @@ export class Disk implements Storage {
     return checked;
   }
 
-  mend(copy: Entry): boolean {
-    return this.#inner.mend(copy);
+  repair(copy: Entry): boolean {
+    return this.#inner.repair(copy);
   }
 
   placeOf(index: Index): RowPlace | null {
@@ -370,7 +370,7 @@ export class Disk implements Storage {
   }
 }
 
-function isSameMark(a: QuiesceMark | null, b: QuiesceMark | null): boolean {
+function isSameMark(a: SleepMark | null, b: SleepMark | null): boolean {
   if (a === null || b === null) return a === b;
   return (
     a.term === b.term &&

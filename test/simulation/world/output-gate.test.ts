@@ -34,7 +34,7 @@ function setUp() {
   const write = (index: number): void =>
     disk.write({
       hardState: { currentTerm: 1, votedFor: null },
-      quiesce: null,
+      sleep: null,
       truncateFrom: null,
       snapshot: null,
       append: [createEntry(toIndex(index), 1, "noop", new Uint8Array(0))],

@@ -14,7 +14,7 @@ export function interfere(machine: Machine, random: Random): void {
   const status = machine.status;
   if (!machine.isUp || status === null) return;
   const before = essence(machine, status);
-  const { quiesceMark } = machine.storage.written;
+  const { sleepMark } = machine.storage.written;
   const message = drawMessage(random, status);
   const said = (): string => `a stranger's ${message.type} of term ${message.term} to node ${machine.id}`;
   machine.receive([message], (answers) =>
@@ -23,19 +23,19 @@ export function interfere(machine: Machine, random: Random): void {
   // Any step may compact, and meet a disk fault.
   if (machine.status === null) return;
   const after = essence(machine, machine.status);
-  const sleepsOn = quiesceMark === null || machine.storage.written.quiesceMark === quiesceMark;
+  const sleepsOn = sleepMark === null || machine.storage.written.sleepMark === sleepMark;
   require(sleepsOn, "deafness to strangers", () => `${said()} woke it`);
   require(after === before, "deafness to strangers", () => `${said()} changed ${before} to ${after}`);
 }
 
 function essence({ storage }: Machine, status: Status): string {
   const { role, currentTerm, leader, commitIndex, lastIndex, lastTerm, configurationIndex, phase } = status;
-  const { hardState, quiesceMark } = storage.written;
+  const { hardState, sleepMark } = storage.written;
   // Once it is time, a leader sweeps its logs and falls asleep in the next step, whatever that is.
   const leads = role === "leader";
   const log = { commitIndex, ...(leads ? {} : { lastIndex, lastTerm }), configurationIndex };
-  const sleeps = leads ? null : quiesceMark;
-  return JSON.stringify({ phase, role, currentTerm, leader, ...log, hardState, quiesceMark: sleeps });
+  const sleeps = leads ? null : sleepMark;
+  return JSON.stringify({ phase, role, currentTerm, leader, ...log, hardState, sleepMark: sleeps });
 }
 
 /** It has no configuration to show. All else is what would persuade a node most. */
@@ -46,11 +46,11 @@ function drawMessage(random: Random, { identity, currentTerm, commitIndex, lastI
   const prev = { prevIndex: toIndex(commitIndex), prevTerm: 0, commitIndex: toIndex(lastIndex) };
   const round = random.below(100);
   const storage = { storageBytes: 0, format: newestFormat };
-  const said = { round, matchIndex: toIndex(lastIndex), quiesced: true, hasReaders: true, ...storage };
+  const said = { round, matchIndex: toIndex(lastIndex), asleep: true, hasReaders: true, ...storage };
   return random.pick<Message>([
     { ...question, type: "PreVote", ...last },
     { ...question, type: "RequestVote", ...last, isTransfer: random.chance(0.5) },
-    { ...question, type: "AppendEntries", ...prev, entries: [], round, quiesce: random.chance(0.5) },
+    { ...question, type: "AppendEntries", ...prev, entries: [], round, sleep: random.chance(0.5) },
     { ...envelope, type: "PreVoteResponse", granted: true },
     { ...envelope, type: "RequestVoteResponse", granted: true },
     { ...envelope, type: "AppendEntriesAccepted", ...said },

@@ -60,7 +60,7 @@ export class MemoryBacking implements Backing {
     const entry = createEntry(index, 1, "command", encodeLogEntry(decision.entry));
     this.#storage.write({
       hardState: null,
-      quiesce: null,
+      sleep: null,
       truncateFrom: null,
       snapshot: null,
       append: [entry],

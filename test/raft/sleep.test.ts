@@ -3,7 +3,7 @@ import { initialConfiguration } from "../../src/raft/configuration.ts";
 import type { AppendEntries, Message } from "../../src/raft/messages.ts";
 import { Raft } from "../../src/raft/raft.ts";
 import { disturbs } from "../../src/raft/sleep.ts";
-import { noSnapshot, type QuiesceMark, toIndex } from "../../src/raft/types.ts";
+import { noSnapshot, type SleepMark, toIndex } from "../../src/raft/types.ts";
 import { Cluster, type ClusterSetup, defaults } from "./harness/cluster.ts";
 import { entriesOf } from "./harness/entries.ts";
 import { readerOf } from "./harness/image.ts";
@@ -21,7 +21,7 @@ function atWork(setup: Partial<ClusterSetup> = {}): Cluster {
 }
 
 /** As `atWork`, and then there were no requests. */
-function quiesced(setup: Partial<ClusterSetup> = {}): Cluster {
+function asleep(setup: Partial<ClusterSetup> = {}): Cluster {
   const cluster = atWork(setup);
   cluster.pass(2 * sleepAfterMs);
   for (const node of cluster.nodes) expect(isAsleep(node)).toBe(true);
@@ -33,13 +33,13 @@ function layingToRest(cluster = atWork()): Cluster {
   cluster.pass(cluster.node(1).leadership.workedAt + sleepAfterMs - 1 - cluster.clock.now);
   cluster.clock.now += 1;
   cluster.node(1).wake();
-  expect(cluster.inFlight("AppendEntries").every(({ quiesce }) => quiesce)).toBe(true);
+  expect(cluster.inFlight("AppendEntries").every(({ sleep }) => sleep)).toBe(true);
   return cluster;
 }
 
-const isAsleep = (node: TestNode): boolean => node.state.quiesce !== null;
+const isAsleep = (node: TestNode): boolean => node.state.sleep !== null;
 const whoSleeps = (cluster: Cluster) => cluster.nodes.filter(isAsleep).map(({ id }) => id);
-const markOf = (node: TestNode): QuiesceMark | null => node.durable.quiesceMark;
+const markOf = (node: TestNode): SleepMark | null => node.durable.sleepMark;
 const writesOf = (cluster: Cluster) => cluster.nodes.map(({ writes }) => writes.length);
 
 /** Asks the leader for an entry. */
@@ -49,8 +49,8 @@ function work(leader: TestNode): void {
 }
 
 describe("a cluster without work falls asleep", () => {
-  test("and then nothing is due, sent or written: RPC counts are zero when quiesced", () => {
-    const cluster = quiesced();
+  test("and then nothing is due, sent or written: RPC counts are zero when asleep", () => {
+    const cluster = asleep();
     const [sent, written] = [cluster.sent.length, writesOf(cluster)];
     expect(cluster.nodes.map(({ raft }) => raft.wakeAt())).toEqual([null, null, null]);
     cluster.pass(1_000_000);
@@ -70,12 +70,12 @@ describe("a cluster without work falls asleep", () => {
   });
 
   test("every follower holds all entries, and knows them as committed", () => {
-    const cluster = quiesced({ size: 5 });
+    const cluster = asleep({ size: 5 });
     for (const { state } of cluster.nodes) {
       expect(state).toMatchObject({
         lastIndex: 2,
         commitIndex: 2,
-        quiesce: { term: 1, leader: 1, index: 2 },
+        sleep: { term: 1, leader: 1, index: 2 },
       });
     }
   });
@@ -87,7 +87,7 @@ describe("a cluster without work falls asleep", () => {
     cluster.pass(sleepAfterMs);
     expect(isAsleep(node)).toBe(true);
     work(node);
-    expect(node.state).toMatchObject({ quiesce: null, commitIndex: 2 });
+    expect(node.state).toMatchObject({ sleep: null, commitIndex: 2 });
   });
 
   test("the leader last, once all have answered that they sleep", () => {
@@ -107,14 +107,14 @@ describe("a cluster without work falls asleep", () => {
     cluster.deliver(...cluster.take("AppendEntries", { to: 2 }));
     expect(cluster.inFlight("AppendEntriesAccepted", { from: 2 })).toEqual([]);
     follower.sync();
-    expect(cluster.inFlight("AppendEntriesAccepted", { from: 2 })).toMatchObject([{ quiesced: true }]);
+    expect(cluster.inFlight("AppendEntriesAccepted", { from: 2 })).toMatchObject([{ asleep: true }]);
   });
 
   test("an answer from an earlier attempt does not count for this one", () => {
     const cluster = layingToRest();
     cluster.deliver(...cluster.take("AppendEntries"));
     const late = cluster.take("AppendEntriesAccepted");
-    expect(late).toMatchObject([{ quiesced: true }, { quiesced: true }]);
+    expect(late).toMatchObject([{ asleep: true }, { asleep: true }]);
     cluster.node(1).need();
     cluster.run();
     layingToRest(cluster);
@@ -126,7 +126,7 @@ describe("a cluster without work falls asleep", () => {
 });
 
 test("a leader that wakes removes a member only once a majority of the others has really answered", () => {
-  const cluster = quiesced();
+  const cluster = asleep();
   const leader = cluster.node(1);
   cluster.partition([1, 2]);
   cluster.pass(2 * defaults.electionTimeoutMs);
@@ -152,15 +152,15 @@ describe("a cluster sleeps without a member", () => {
   }
 
   test("and then writes nothing, and sends one probe in 30 election timeouts", () => {
-    const cluster = withoutThird(quiesced());
+    const cluster = withoutThird(asleep());
     const [sent, written] = [cluster.sent.length, writesOf(cluster)];
     cluster.pass(90 * electionTimeoutMs);
-    expect(cluster.sent.slice(sent)).toMatchObject(Array(3).fill({ to: 3, entries: [], quiesce: false }));
+    expect(cluster.sent.slice(sent)).toMatchObject(Array(3).fill({ to: 3, entries: [], sleep: false }));
     expect(writesOf(cluster)).toEqual(written);
   });
 
   test("and sleeps again at once after lone work, also if it lost its memory", () => {
-    const cluster = withoutThird(quiesced());
+    const cluster = withoutThird(asleep());
     for (const node of cluster.nodes) node.restart();
     work(cluster.node(1));
     cluster.run();
@@ -169,7 +169,7 @@ describe("a cluster sleeps without a member", () => {
 
   test.each([
     ["asks", atWork, 2],
-    ["still sleeps", quiesced, 30],
+    ["still sleeps", asleep, 30],
   ])("a member that comes back and %s catches up, and all sleep again", (_, begin, timeouts) => {
     const cluster = withoutThird(begin());
     cluster.node(1).restart();
@@ -187,7 +187,7 @@ describe("a cluster sleeps without a member", () => {
   });
 
   test("a leader that was removed in its sleep stops probing", () => {
-    const cluster = withoutThird(quiesced());
+    const cluster = withoutThird(asleep());
     cluster.partition([2, 3]);
     cluster.node(2).need();
     cluster.elect(2).change({ remove: [1] });
@@ -199,15 +199,15 @@ describe("a cluster sleeps without a member", () => {
   });
 
   test("a commit still needs a majority", () => {
-    const cluster = withoutThird(quiesced());
+    const cluster = withoutThird(asleep());
     cluster.node(2).crash();
     work(cluster.node(1));
     cluster.pass(20 * electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ commitIndex: 3, quiesce: null });
+    expect(cluster.node(1).state).toMatchObject({ commitIndex: 3, sleep: null });
   });
 
   test("a leader that dies asleep is replaced at the next request", () => {
-    const cluster = withoutThird(quiesced());
+    const cluster = withoutThird(asleep());
     cluster.node(1).crash();
     cluster.heal();
     cluster.node(2).need();
@@ -229,7 +229,7 @@ describe("a cluster stays awake", () => {
     const cluster = atWork({ options: { checkQuorum: false } });
     cluster.partition();
     cluster.pass(20 * cluster.options.electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ quiesce: null, lastIndex: 2 });
+    expect(cluster.node(1).state).toMatchObject({ sleep: null, lastIndex: 2 });
   });
 
   test("while its members change, even if a learner takes longer than the time to sleep", () => {
@@ -251,7 +251,7 @@ describe("a cluster stays awake", () => {
     expect(leader.state).toMatchObject({ commitIndex: 2, configuration: { learners: [4] } });
     cluster.clock.now += cluster.options.heartbeatMs;
     leader.wake();
-    expect(cluster.inFlight("AppendEntries").map(({ quiesce }) => quiesce)).toEqual([false, false, false]);
+    expect(cluster.inFlight("AppendEntries").map(({ sleep }) => sleep)).toEqual([false, false, false]);
     cluster.run();
     cluster.pass(1_000);
     expect(leader.state.configuration).toMatchObject({ voters: [1, 2, 3, 4], outgoing: [], learners: [] });
@@ -283,9 +283,9 @@ describe("a cluster stays awake", () => {
   });
 });
 
-describe("a quiesced cluster wakes", () => {
+describe("a sleeping cluster wakes", () => {
   test("on work at its leader, which continues in its term", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.pass(100_000);
     work(cluster.leader);
     expect(whoSleeps(cluster)).toEqual([2, 3]);
@@ -295,7 +295,7 @@ describe("a quiesced cluster wakes", () => {
   });
 
   test("for lone work with two messages to each follower: the one that tells of the commit lays it to rest", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.pass(100_000);
     const sent = cluster.sent.length;
     work(cluster.leader);
@@ -303,15 +303,15 @@ describe("a quiesced cluster wakes", () => {
     expect(whoSleeps(cluster)).toEqual([1, 2, 3]);
     const told = cluster.sent.slice(sent).filter(({ type }) => type === "AppendEntries");
     expect(told).toMatchObject([
-      { to: 2, entries: [{ index: 3 }], quiesce: false },
-      { to: 3, entries: [{ index: 3 }], quiesce: false },
-      { to: 2, entries: [], commitIndex: 3, quiesce: true },
-      { to: 3, entries: [], commitIndex: 3, quiesce: true },
+      { to: 2, entries: [{ index: 3 }], sleep: false },
+      { to: 3, entries: [{ index: 3 }], sleep: false },
+      { to: 2, entries: [], commitIndex: 3, sleep: true },
+      { to: 3, entries: [], commitIndex: 3, sleep: true },
     ]);
   });
 
   test("and waits for more work if that came soon after the work before", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.pass(100_000);
     work(cluster.leader);
     cluster.run();
@@ -326,7 +326,7 @@ describe("a quiesced cluster wakes", () => {
   });
 
   test("on a read, and old answers do not confirm it", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     const leader = cluster.node(1);
     leader.need();
     leader.read();
@@ -336,7 +336,7 @@ describe("a quiesced cluster wakes", () => {
   });
 
   test("if a follower needs its leader, which is alive: no election follows", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.pass(100_000);
     cluster.node(2).need();
     expect(whoSleeps(cluster)).toEqual([1, 3]);
@@ -348,7 +348,7 @@ describe("a quiesced cluster wakes", () => {
   });
 
   test("if its leader is dead: a follower that needs one starts an election", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.node(1).crash();
     cluster.pass(100_000);
     expect(whoSleeps(cluster)).toEqual([1, 2, 3]);
@@ -359,7 +359,7 @@ describe("a quiesced cluster wakes", () => {
   });
 
   test("if a follower gets no answer: its pre-vote wakes the leader, and is refused", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.pass(100_000);
     const sent = cluster.sent.length;
     cluster.node(2).need();
@@ -370,7 +370,7 @@ describe("a quiesced cluster wakes", () => {
   });
 
   test("a leader gives its peers a whole election timeout after it wakes", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.pass(100_000);
     const leader = cluster.node(1);
     leader.need();
@@ -384,15 +384,15 @@ describe("a quiesced cluster wakes", () => {
   });
 
   test("a sleeping leader follows a newer term", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.node(1).step(between(2, 1).in(5).append({}));
-    expect(cluster.node(1).state).toMatchObject({ currentTerm: 5, quiesce: null, leader: 2 });
+    expect(cluster.node(1).state).toMatchObject({ currentTerm: 5, sleep: null, leader: 2 });
     expect(markOf(cluster.node(1))).toBeNull();
   });
 });
 
 test("a sleeping node must be woken before a request, which it would otherwise never send", () => {
-  const { raft } = quiesced().node(1);
+  const { raft } = asleep().node(1);
   expect(() => raft.propose(new Uint8Array(1))).toThrow("`wake` was not called");
   expect(() => raft.read(toIndex(0))).toThrow("`wake` was not called");
   expect(() => raft.transfer(2, 0)).toThrow("`wake` was not called");
@@ -465,15 +465,15 @@ describe("late and repeated messages", () => {
     const written = writesOf(cluster);
     cluster.deliver(old, last);
     expect(cluster.take("AppendEntriesAccepted", { from: 2 })).toMatchObject([
-      { quiesced: true },
-      { quiesced: true },
+      { asleep: true },
+      { asleep: true },
     ]);
     expect(whoSleeps(cluster)).toEqual([1, 2, 3]);
     expect(writesOf(cluster)).toEqual(written);
   });
 
   test("answers, and requests of older terms, wake no node", () => {
-    const cluster = quiesced({ currentTerms: { 1: 6, 2: 6, 3: 6 } });
+    const cluster = asleep({ currentTerms: { 1: 6, 2: 6, 3: 6 } });
     const { currentTerm } = cluster.node(1).state;
     cluster.node(1).step(between(2, 1).in(currentTerm).accepted(2, 0));
     cluster.node(1).step(between(2, 1).in(currentTerm).rejected(2, 1, 1));
@@ -490,7 +490,7 @@ describe("late and repeated messages", () => {
 
 describe("a restart of a sleeping node", () => {
   test("changes nothing: the leader goes on in its term, and commits", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     for (const node of cluster.nodes) node.restart();
     const leader = cluster.node(1);
     expect(leader.state).toMatchObject({ commitIndex: 2, currentTerm: 1, leader: 1 });
@@ -502,11 +502,11 @@ describe("a restart of a sleeping node", () => {
   });
 
   test("leaves a follower that knows what is committed, and the leader", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.node(2).restart();
     expect(cluster.node(2).state).toMatchObject({ commitIndex: 2, leader: 1, role: { name: "follower" } });
     expect(isAsleep(cluster.node(2))).toBe(true);
-    expect(cluster.node(2).writes.at(-1)).toMatchObject({ quiesce: { index: 2 } });
+    expect(cluster.node(2).writes.at(-1)).toMatchObject({ sleep: { index: 2 } });
   });
 
   test("earlier answers never confirm a later read, because rounds continue above the mark", () => {
@@ -530,7 +530,7 @@ describe("a restart of a sleeping node", () => {
   });
 
   test("does not prevent the election of another leader, although all memory was lost", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     cluster.node(1).crash();
     cluster.node(2).restart();
     cluster.node(3).restart();
@@ -540,13 +540,13 @@ describe("a restart of a sleeping node", () => {
     cluster.node(1).restart();
     expect(isAsleep(cluster.node(1))).toBe(true);
     cluster.pass(cluster.options.electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ leader: 2, currentTerm: 2, quiesce: null });
+    expect(cluster.node(1).state).toMatchObject({ leader: 2, currentTerm: 2, sleep: null });
   });
 });
 
 describe("leadership is not resumed once anything was sent", () => {
   test("the mark is cleared, durably, before the first message leaves", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     const leader = cluster.node(1);
     const sent = cluster.sent.length;
     leader.holdWrites = true;
@@ -561,7 +561,7 @@ describe("leadership is not resumed once anything was sent", () => {
   });
 
   test("a wake that was lost with its entry, before any message left, did not happen", () => {
-    const cluster = quiesced();
+    const cluster = asleep();
     const leader = cluster.node(1);
     leader.holdWrites = true;
     work(leader);
@@ -577,20 +577,20 @@ describe("leadership is not resumed once anything was sent", () => {
     ]);
   });
 
-  test.each<readonly [string, Partial<QuiesceMark>]>([
+  test.each<readonly [string, Partial<SleepMark>]>([
     ["another term", { term: 3 }],
     ["a shorter log", { index: toIndex(2) }],
     ["a longer log", { index: toIndex(4) }],
   ])("a mark of %s is ignored", (_, wrong) => {
-    const quiesceMark = { term: 4, leader: 1, index: toIndex(3), round: 9, ...wrong };
+    const sleepMark = { term: 4, leader: 1, index: toIndex(3), round: 9, ...wrong };
     const hardState = { currentTerm: 4, votedFor: 1 };
-    const stored = { hardState, quiesceMark, snapshot: noSnapshot };
+    const stored = { hardState, sleepMark, snapshot: noSnapshot };
     const log = readerOf(() => ({ ...stored, log: entriesOf([1, 4, 4]) }));
     const end = { lastIndex: toIndex(3), lastTerm: 4 };
     const options = { ...defaults, sleepAfterMs };
     const base = { configuration: initialConfiguration(["weur", "weur", "weur"]), index: toIndex(0) };
     const raft = new Raft({ id: 1, options, base, log, random: () => 0, ...stored, ...end }, 0);
-    expect(raft.state).toMatchObject({ role: { name: "follower" }, quiesce: null, commitIndex: 0 });
+    expect(raft.state).toMatchObject({ role: { name: "follower" }, sleep: null, commitIndex: 0 });
     expect(raft.wakeAt()).not.toBeNull();
   });
 });

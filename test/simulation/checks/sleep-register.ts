@@ -4,16 +4,16 @@ import type {
   AppendEntriesAccepted,
   AppendEntriesRejected,
 } from "../../../src/raft/messages.ts";
-import type { NodeId, QuiesceMark, Term } from "../../../src/raft/types.ts";
+import type { NodeId, SleepMark, Term } from "../../../src/raft/types.ts";
 import type { Status } from "../../../src/transport/status.ts";
 import { entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 import { isQuorum } from "./quorums.ts";
 
 /** Judges which nodes sleep, and which leaders resume their term afterwards. */
-export class QuiesceRegister {
+export class SleepRegister {
   /** The mark that each node has written. */
-  readonly #marks = new Map<NodeId, QuiesceMark>();
+  readonly #marks = new Map<NodeId, SleepMark>();
   /** For (term, node): the latest round that it answered as asleep. */
   readonly #answers = new Map<number, number>();
   /** The (term, node) for which the node's disk ever held a mark. */
@@ -22,12 +22,12 @@ export class QuiesceRegister {
   readonly #rounds = new Map<Term, number>();
 
   /** A node starts anew, with this mark on its disk. */
-  restarted(id: NodeId, mark: QuiesceMark | null): void {
+  restarted(id: NodeId, mark: SleepMark | null): void {
     this.#note(id, mark);
   }
 
   /** A node has this status, and has written this mark. True if the whole cluster now sleeps. */
-  stepped(id: NodeId, status: Status, mark: QuiesceMark | null): boolean {
+  stepped(id: NodeId, status: Status, mark: SleepMark | null): boolean {
     const { asleep, role, commitIndex, lastIndex, currentTerm, configuration } = status;
     require(asleep === (mark !== null), "marked sleep", () =>
       `node ${id} is ${asleep ? "asleep without a mark" : "awake with one"}`);
@@ -41,13 +41,13 @@ export class QuiesceRegister {
     return role === "leader";
   }
 
-  #note(id: NodeId, mark: QuiesceMark | null): void {
+  #note(id: NodeId, mark: SleepMark | null): void {
     if (mark === null) this.#marks.delete(id);
     else this.#marks.set(id, mark);
   }
 
   /** A leader sleeps last, and only with a majority. */
-  #requireAllAsleep({ term, leader, round, absent = [] }: QuiesceMark, configuration: Configuration): void {
+  #requireAllAsleep({ term, leader, round, absent = [] }: SleepMark, configuration: Configuration): void {
     const isPresent = (id: NodeId): boolean => !absent.includes(id);
     require(isQuorum(configuration, isPresent), "a majority sleeps", () =>
       `leader ${leader} sleeps without ${absent}`);
@@ -59,7 +59,7 @@ export class QuiesceRegister {
   }
 
   /** A node leads a term that it led before it was restarted; `mark` was on its disk then. */
-  resumed(id: NodeId, { currentTerm, lastIndex }: Status, mark: QuiesceMark | null): void {
+  resumed(id: NodeId, { currentTerm, lastIndex }: Status, mark: SleepMark | null): void {
     const isValid = mark?.term === currentTerm && mark.leader === id && mark.index <= lastIndex;
     require(isValid, "leadership resumed by a mark", () => `node ${id} leads ${currentTerm} once more`);
   }
@@ -69,9 +69,9 @@ export class QuiesceRegister {
     return [...this.#marks].some(([id, mark]) => id !== by && mark.leader === id && mark.term < term);
   }
 
-  appendLeft(message: AppendEntries, onDisk: QuiesceMark | null): void {
-    const { from, to, term, round, entries, quiesce, prevIndex, commitIndex } = message;
-    require(!quiesce || prevIndex === commitIndex, "sleep on what is committed", () =>
+  appendLeft(message: AppendEntries, onDisk: SleepMark | null): void {
+    const { from, to, term, round, entries, sleep, prevIndex, commitIndex } = message;
+    require(!sleep || prevIndex === commitIndex, "sleep on what is committed", () =>
       `leader ${from} puts node ${to} to sleep at ${prevIndex} of ${commitIndex}`);
     const isProbe = onDisk?.absent?.includes(to) === true && round === onDisk.round && entries.length === 0;
     require(onDisk === null || isProbe, "awake before sent", () =>
@@ -88,13 +88,13 @@ export class QuiesceRegister {
   }
 
   /** A node's mark has reached its disk. */
-  durable(id: NodeId, { term }: QuiesceMark): void {
+  durable(id: NodeId, { term }: SleepMark): void {
     this.#slept.add(entryKey(term, id));
   }
 
   /** The node may be awake again when this leaves: its answer is about its own round, and no later one. */
-  acceptedLeft({ from, term, round, quiesced }: AppendEntriesAccepted): void {
-    if (!quiesced) return;
+  acceptedLeft({ from, term, round, asleep }: AppendEntriesAccepted): void {
+    if (!asleep) return;
     const key = entryKey(term, from);
     require(this.#slept.has(key), "asleep before said", () =>
       `node ${from} says it sleeps, and its disk never did in term ${term}`);
