@@ -9,6 +9,8 @@ import { preview } from "vite";
 /** The site of the docs, served on this machine. */
 export interface DocsSite {
   readonly url: string;
+  /** Where its files are. */
+  readonly directory: string;
   readonly stop: () => Promise<void>;
 }
 
@@ -32,5 +34,5 @@ export async function startDocsSite(): Promise<DocsSite> {
     await server.close();
     await rm(outDir, { recursive: true });
   };
-  return { url: `http://127.0.0.1:${port}`, stop };
+  return { url: `http://127.0.0.1:${port}`, directory: outDir, stop };
 }

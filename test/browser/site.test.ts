@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "vitest";
+import { brokenLinks } from "../docs/broken-links.ts";
 import { type OpenPage, useChromium } from "./chromium.ts";
 import { startDocsSite } from "./docs-site.ts";
 import { expectInSight, expectSound } from "./page/seen-page.ts";
@@ -12,6 +13,10 @@ async function openStory(id: string): Promise<OpenPage> {
   await opened.page.waitForSelector(".stage");
   return opened;
 }
+
+test("the site has every page that its links lead to", async () => {
+  expect(await brokenLinks({ path: site.directory, recurse: true })).toEqual([]);
+}, 300_000);
 
 test("a link in the docs opens a story, which plays to its end, and can be changed and set back", async () => {
   const opened = await browser.open(`${site.url}/docs/explanation/leader-death.html`);
