@@ -366,12 +366,12 @@ export class Member {
     if (this.#room.isExhausted) this.#room.review(this.now());
     for (const input of inputs) input();
     serveJoining(this.#parts);
-    const mayRest = this.raft.mayRest(this.now());
-    if (mayRest) this.#doChores(true);
+    const maySleep = this.raft.maySleep(this.now());
+    if (maySleep) this.#doChores(true);
     this.#news.review();
     // If this node died while it tells, the others must be awake to tell instead.
     const isBusy = this.#news.isTelling || this.#archiving.some((worker) => worker.isBusy);
-    this.raft.replicate(this.now(), mayRest && !isBusy && this.#compaction.isDone);
+    this.raft.replicate(this.now(), maySleep && !isBusy && this.#compaction.isDone);
     this.#take(null);
     this.#compact(sleep !== null && sleep === this.raft.state.sleep);
   }

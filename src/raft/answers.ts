@@ -9,7 +9,7 @@ import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 export function onAccepted(state: State, leader: Leader, message: AppendEntriesAccepted, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // An older answer that arrives late does not take back that readers wait.
+  // A late answer must not cancel the news that readers wait.
   const isLate = message.round < progress.ackedRound || message.matchIndex < progress.matchIndex;
   progress.hasReaders = message.hasReaders || (isLate && progress.hasReaders);
   if (!isLate) progress.storageBytes = message.storageBytes;
@@ -20,7 +20,7 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
   advance(state, leader, now);
 }
 
-/** A segment of a snapshot has arrived. The peer holds the leader's log up to its commit index. */
+/** The peer has answered a segment of a snapshot. It holds the leader's log up to its commit index. */
 export function onInstallSnapshotResponse(
   state: State,
   leader: Leader,
@@ -48,7 +48,7 @@ function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: I
 export function onRejected(state: State, leader: Leader, message: AppendEntriesRejected, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // A message that tells of a commit may overtake the entries, and is rejected then.
+  // A message that announces a commit may overtake the entries. Then the peer rejects it.
   progress.sentCommit = message.commitIndex;
   if (progress.mode === "snapshot") {
     toldOfSnapshot(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
@@ -69,7 +69,7 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   probeFrom(progress, toIndex(Math.max(afterMatch, meeting + 1)), false);
 }
 
-/** Any answer of this term, even a rejection, shows that the peer still follows. Null if it was removed meanwhile. */
+/** Notes an answer. Even a rejection shows that the peer still follows. Null: the peer was removed meanwhile. */
 function acknowledge(leader: Leader, from: NodeId, round: number, now: number): Progress | null {
   const progress = leader.peers.get(from);
   if (progress === undefined) return null;
@@ -86,10 +86,7 @@ export function onOwnLogDurable(state: State, leader: Leader, index: Index, now:
   advance(state, leader, now);
 }
 
-/**
- * More entries are durable than before: commits what that allows, and takes the next step of a member change that waits
- * for it.
- */
+/** More entries are durable: commits what it can, and takes the next step of a change of the members. */
 function advance(state: State, leader: Leader, now: number): void {
   advanceCommit(state, leader);
   advanceMembership(state, leader, now);

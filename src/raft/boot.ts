@@ -29,7 +29,7 @@ export interface RaftInit {
   readonly trace?: RaftTrace | null;
 }
 
-/** Starts as a follower, whatever it was before. Only a node that was asleep keeps its role. */
+/** A node starts as a follower, whatever it was before. Only a node that was asleep keeps its role. */
 export function boot(init: RaftInit, now: number): State {
   const { sleepMark, hardState, trace = null, ...given } = init;
   const state: State = {

@@ -6,23 +6,23 @@ import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
  * committed or not (paper §6). No node is in a list twice.
  */
 export interface Configuration {
-  /** They elect and commit. In a joint configuration, the new voters. */
+  /** The nodes that elect and commit. In a joint configuration: the new voters. */
   readonly voters: readonly NodeId[];
-  /** The old voters of a joint configuration: a majority of them is needed too. Empty in any other. */
+  /** The old voters of a joint configuration: a majority of them is needed too. Otherwise empty. */
   readonly outgoing: readonly NodeId[];
-  /** They receive the log and do not count. All become voters together, once they have caught up (thesis §4.2.1). */
+  /** Nodes that receive the log but do not count. They become voters together, once all have caught up (thesis §4.2.1). */
   readonly learners: readonly NodeId[];
   /** Voters that leave when the learners become voters. */
   readonly leaving: readonly NodeId[];
   /** The region of each member: a location hint that consensus does not use. */
   readonly regions: Readonly<Record<NodeId, string>>;
-  /** Greater than the number of any node that ever was a member: numbers are not used again. */
+  /** Greater than the number of any past or present member: numbers are never reused. */
   readonly nextId: NodeId;
-  /** The term of the last forced recovery: see `forceRecovery`. 0: there was none. The higher one is the later decision. */
+  /** The term of the last forced recovery (see `forceRecovery`), or 0. A higher term means a later recovery. */
   readonly recoveryTerm: number;
   /** Set if a lost quorum forced this configuration: what was given up. */
   readonly forced: ForcedRecovery | null;
-  /** The newest format of the entries that follow. All members understood it when it was raised. */
+  /** The newest format that later entries may have. All members understood it when it was raised. */
   readonly format: number;
 }
 
@@ -30,7 +30,7 @@ export interface Configuration {
 export interface ForcedRecovery {
   /** Members that were given up. */
   readonly lost: readonly NodeId[];
-  /** The wall clock of the node that did it, ms since the epoch. */
+  /** The wall clock of the node that recovered, ms since the epoch. */
   readonly timestamp: number;
 }
 
@@ -49,13 +49,13 @@ export function initialConfiguration(regions: readonly string[]): Configuration 
   };
 }
 
-/** Which configuration of its cluster it is. */
+/** A mark identifies one configuration of a cluster. */
 export interface ConfigurationMark {
   readonly recoveryTerm: number;
   readonly index: Index;
 }
 
-/** The configuration in force, in a node's state or in its status. */
+/** The mark of the configuration in force, from a node's state or from its status. */
 export const markOf = ({
   configuration,
   configurationIndex: index,
@@ -90,10 +90,9 @@ export const isMember = (configuration: Configuration, id: NodeId): boolean =>
 export const isVoter = ({ voters, outgoing }: Configuration, id: NodeId): boolean =>
   voters.includes(id) || outgoing.includes(id);
 
-/** `learner`: it receives the log and does not count yet. `outgoing`: it counts until the change is complete. */
+/** A `learner` receives the log and does not count yet. An `outgoing` voter counts until the change is complete. */
 export type Part = "voter" | "learner" | "outgoing";
 
-/** The role of a member in the configuration. */
 export function partOf({ voters, outgoing }: Configuration, id: NodeId): Part {
   if (voters.includes(id)) return "voter";
   return outgoing.includes(id) ? "outgoing" : "learner";
@@ -101,7 +100,7 @@ export function partOf({ voters, outgoing }: Configuration, id: NodeId): Part {
 
 export const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length > 0;
 
-/** Throws if the log may have entries that this program can't read: it must not touch them, and not take part. */
+/** Throws if the log may have entries that this version can't read. Then the node must not touch them or take part. */
 export function assertReadable({ format }: Configuration): void {
   if (format <= newestFormat) return;
   throw new Error(
@@ -129,12 +128,9 @@ export interface Identity {
   readonly region: string;
   /** The regions of nodes 1, 2 … at the bootstrap of the cluster. */
   readonly regions: readonly string[];
-  /**
-   * The configuration in force until the node's log holds a newer one: the first at a bootstrap, later that of
-   * `configurationIndex`.
-   */
+  /** The configuration in force until the node's log holds a newer one. */
   readonly configuration: Configuration;
-  /** 0 at a bootstrap. */
+  /** The index of that configuration; 0 at a bootstrap. */
   readonly configurationIndex: Index;
 }
 
@@ -152,14 +148,14 @@ export function bootstrapIdentity(cluster: string, id: NodeId, regions: readonly
 }
 
 /**
- * The state of a node's bootstrap: `prepared` knows its identity and is silent, `started` takes part. A node is
- * prepared only once, so that a node that lost its storage can't vote twice in a term.
+ * The steps of a node's bootstrap: a `prepared` node knows its identity and is silent, a `started` node takes part. A node
+ * is prepared only once, so that it can't vote twice in a term after it lost its storage.
  */
 export type Phase = "prepared" | "started";
 
 /**
- * A node that joins later may be prepared twice, the second time with a newer configuration: its identity is the same.
- * After a forced recovery it is not: the nodes that were given up may have set up a node of that number before.
+ * Whether two identities name the same node. A node that joins later may be prepared again with a newer configuration, and
+ * stays the same. Not across a forced recovery: the nodes that were given up may have set up a node with that number.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
   const key = ({ cluster, id, region, regions, configuration }: Identity): string =>

@@ -24,8 +24,8 @@ import type { VoteRefusal } from "./trace.ts";
 import type { Index, NodeId, Term } from "./types.ts";
 
 /**
- * First asks whether a majority would vote for this node. No node enters the new term yet, so a node that was cut off
- * does not depose the leader when it returns (thesis §9.6).
+ * Starts an election with a pre-vote: would a majority vote for this node? No node enters the new term yet, so a node that
+ * was cut off does not depose the leader when it returns (thesis §9.6).
  */
 export function campaign(state: State, now: number): void {
   resetElectionDeadline(state, now);
@@ -46,8 +46,8 @@ export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: numbe
 }
 
 /**
- * A removal is final, so a late message is still true. Only a leader at work may ignore it, because it may be completing its own
- * removal. But a leader that was given up by a forced recovery must stop too: a later one than it knows proves that.
+ * A removal is final, so a late message is still true. Only a leader that is awake ignores it: it may be completing its own
+ * removal. But it must stop too if it was given up, which a newer `recoveryTerm` proves.
  */
 export function onRemoved(state: State, { recoveryTerm }: Removed, now: number): void {
   const wasGivenUp = recoveryTerm > state.configuration.recoveryTerm;
@@ -59,10 +59,9 @@ export function onRemoved(state: State, { recoveryTerm }: Removed, now: number):
 }
 
 /**
- * Learners never campaign, and neither do nodes that know of their removal. While a removal is not committed, the node
- * may be the only one with the newest entries of the old configuration: it may lead, and does not count itself (thesis
- * §4.2.2). A node with half of a snapshot does not campaign: it lacks committed entries, maybe even the newest
- * configuration.
+ * Whether this node may campaign. Learners may not, nor may nodes that know of their removal. While its removal is not
+ * committed, a node may be the only one with the newest entries: it may lead, but does not count itself (thesis §4.2.2). A
+ * node with half of a snapshot may not campaign: it lacks committed entries, maybe even the newest configuration.
  */
 export function canLead(state: State): boolean {
   const { configuration, configurationIndex, commitIndex, id } = state;
@@ -71,7 +70,7 @@ export function canLead(state: State): boolean {
   return configurationIndex > commitIndex && isVoter(configurationBefore(state), id);
 }
 
-/** Paper §5.2. Its own vote counts when it is durable: see `onOwnVoteDurable`. */
+/** Starts the real election (paper §5.2). The candidate's own vote counts when it is durable: see `onOwnVoteDurable`. */
 function becomeCandidate(state: State, now: number, why: "pre-votes-won" | "leadership-handed-over"): void {
   enterTerm(state, state.currentTerm + 1, state.id, "candidacy");
   resetElectionDeadline(state, now);
@@ -97,7 +96,7 @@ function isUpToDate(state: State, lastIndex: Index, lastTerm: Term): boolean {
   return lastTerm > state.lastTerm || (lastTerm === state.lastTerm && lastIndex >= state.lastIndex);
 }
 
-/** Whether a leader is at work, so that no other leader is needed (thesis §4.2.3). */
+/** Whether a leader was heard recently, so that no other leader is needed (thesis §4.2.3). */
 export function hasLiveLeader(state: State, now: number): boolean {
   const heardAt = state.role.name === "leader" ? quorumHeardAt(state, state.role, now) : state.leaderHeardAt;
   return state.leader !== null && now - heardAt < state.options.electionTimeoutMs;
@@ -131,7 +130,6 @@ function voteRefusal(state: State, message: RequestVote): VoteRefusal | null {
   return isUpToDate(state, message.lastIndex, message.lastTerm) ? null : "older-log";
 }
 
-/** Traces the answer to a question for a vote. */
 export function traceVote(
   { trace }: State,
   { type, from: candidate, term }: PreVote | RequestVote,
@@ -141,10 +139,9 @@ export function traceVote(
 }
 
 /**
- * A request of the present term: `receive` has entered that term, or refused. A learner votes too: a candidate asks
- * only the voters of its own configuration, so a learner that is asked was promoted there, and may not know it yet.
- * Without its vote, a quorum of the newest configuration could be unable to elect. Its vote counts only if the
- * candidate's configuration has it as a voter.
+ * Answers a request of the current term. A learner votes too: a candidate asks only the voters of its own configuration, so
+ * this learner was promoted there and may not know it yet. Without its vote, a quorum of the newest configuration might be
+ * unable to elect a leader.
  */
 export function onRequestVote(state: State, message: RequestVote, now: number): void {
   const refusedFor = voteRefusal(state, message);

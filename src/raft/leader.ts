@@ -17,29 +17,37 @@ import {
   type State,
   takeRole,
 } from "./state.ts";
-import { type Index, type NodeId, type SleepMark, toIndex } from "./types.ts";
+import { type EntryKind, type Index, type NodeId, type SleepMark, toIndex } from "./types.ts";
 
-/** Opens its term with a no-op, which also commits the entries of earlier terms (paper §8). */
+/** A new leader opens its term with a no-op, which also commits the entries of earlier terms (paper §8). */
 export function becomeLeader(state: State, now: number): void {
   const termStart = toIndex(state.lastIndex + 1);
-  takeRole(
-    state,
-    leaderFrom(state, termStart, now, () => createProgress(termStart, now)),
-    "votes-won",
-  );
+  const role = leaderFrom(state, termStart, now, () => createProgress(termStart, now));
+  takeRole(state, role, "votes-won");
   state.leader = state.id;
   appendNoop(state);
 }
 
-/** Appends an entry without effect to the leader's log. */
-export function appendNoop(state: State): void {
+/** Appends a new entry of the current term to this node's log. */
+export function appendEntry(state: State, kind: EntryKind, data: Uint8Array): Index {
   const index = toIndex(state.lastIndex + 1);
-  append(state, [createEntry(index, state.currentTerm, "noop", new Uint8Array(0))]);
+  append(state, [createEntry(index, state.currentTerm, kind, data)]);
+  return index;
+}
+
+export function appendNoop(state: State): void {
+  appendEntry(state, "noop", new Uint8Array(0));
+}
+
+export function appendCommand(state: State, leader: Leader, data: Uint8Array): Index {
+  const index = appendEntry(state, "command", data);
+  addProposal(leader.proposals, index, data.byteLength);
+  return index;
 }
 
 /**
- * Resumes its term after a restart: its mark shows that it has sent nothing new since all present nodes held the whole log.
- * Old acknowledgements may still be under way, so its read rounds continue from the mark.
+ * A leader that restarts in its sleep resumes its term. Its mark shows that it has sent nothing new since all present nodes
+ * held the whole log. Old acknowledgements may still be under way, so its read rounds continue from the mark.
  */
 export function resumeLeader(state: State, { index, round, absent }: SleepMark, now: number): void {
   const progress = (id: NodeId): Progress =>
@@ -81,14 +89,6 @@ export function catchUpsOf(
   roundBeganAt: number,
 ): ReadonlyMap<NodeId, CatchUp> {
   return new Map(learners.map((id) => [id, { roundEnd, roundBeganAt, isDone: false }]));
-}
-
-/** Appends one command to the leader's log. */
-export function appendCommand(state: State, leader: Leader, data: Uint8Array): Index {
-  const index = toIndex(state.lastIndex + 1);
-  append(state, [createEntry(index, state.currentTerm, "command", data)]);
-  addProposal(leader.proposals, index, data.byteLength);
-  return index;
 }
 
 /** When a majority was last heard, ms. The leader always hears itself. */

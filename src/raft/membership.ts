@@ -7,11 +7,9 @@ import {
   membersOf,
 } from "./configuration.ts";
 import { hasLiveLeader } from "./election.ts";
-import { catchUpsOf } from "./leader.ts";
-import { createEntry } from "./messages.ts";
+import { appendEntry, catchUpsOf } from "./leader.ts";
 import { createProgress, reachedByMajority } from "./progress.ts";
 import {
-  append,
   becomeFollower,
   enterTerm,
   hasHalfSnapshot,
@@ -20,26 +18,26 @@ import {
   type State,
   takeRole,
 } from "./state.ts";
-import { type Index, type NodeId, toIndex } from "./types.ts";
+import type { Index, NodeId } from "./types.ts";
 
 /** One change of the members. All of it takes effect at once, when the added nodes have caught up. */
 export interface MembersChange {
-  /** New numbers, none of which was ever used, and their regions. */
+  /** The nodes to add. Their numbers must never have been used. */
   readonly add: readonly { readonly id: NodeId; readonly region: string }[];
   readonly remove: readonly NodeId[];
-  /** Only if the configuration in force has this index; null for any. */
+  /** The configuration in force must have this index. Null: any. */
   readonly expectedIndex: Index | null;
 }
 
 /** Why a change is refused. Nothing happened. */
 export type ChangeRefusal =
-  /** No entry of the leader's own term is committed yet, or the leader has just woken and waits for its peers. Try again soon. */
+  /** The leader has committed no entry of its own term yet, or has just woken and waits for its peers. Try again soon. */
   | "not-ready"
-  /** Another change is under way. Removing its learners, while they still catch up, ends it. */
+  /** Another change is under way. To cancel it, remove its learners while they still catch up. */
   | "change-under-way"
   /** The configuration in force is not the expected one. */
   | "stale-configuration"
-  /** A node to remove is no member. */
+  /** A node to remove is not a member. */
   | "no-such-member"
   /** A number to add was used already. */
   | "used-id"
@@ -48,7 +46,7 @@ export type ChangeRefusal =
   /** No majority of the new voters has answered recently, so they could not commit anything. */
   | "no-quorum";
 
-/** Checks a change against the configuration in force, and gives the next configuration on its way. */
+/** Checks a change against the configuration in force, and returns the configuration of its first step. */
 export function nextConfiguration(
   state: State,
   leader: Leader,
@@ -70,7 +68,7 @@ export function nextConfiguration(
   return isAlive(state, leader, next.voters, now, "ackedAt") ? "not-ready" : "no-quorum";
 }
 
-/** Whether a majority of `voters` has answered within an election timeout. By `ackedAt`: or still has time to answer. */
+/** Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, time left to answer counts too. */
 function isAlive(
   { options }: State,
   leader: Leader,
@@ -97,11 +95,8 @@ function refusalOf(
 /** Added nodes first become learners. If nodes are only removed, the joint configuration comes at once. */
 function changed(before: Configuration, { add, remove }: MembersChange): Configuration {
   if (before.learners.length > 0) return withoutLearners(before, remove);
-  if (add.length === 0)
-    return jointOf(
-      before,
-      before.voters.filter((id) => !remove.includes(id)),
-    );
+  const staying = before.voters.filter((id) => !remove.includes(id));
+  if (add.length === 0) return jointOf(before, staying);
   const ids = add.map(({ id }) => id);
   return {
     ...before,
@@ -123,7 +118,7 @@ function jointOf(before: Configuration, voters: readonly NodeId[]): Configuratio
   return { ...before, voters, outgoing: before.voters, learners: [], leaving: [], forced: null };
 }
 
-/** Only members have a region. */
+/** Drops the regions of nodes that are no longer members. */
 function pruned(configuration: Configuration): Configuration {
   const members = membersOf(configuration);
   const regions = Object.entries(configuration.regions).filter(([id]) => members.includes(Number(id)));
@@ -137,8 +132,7 @@ export function appendConfiguration(
   configuration: Configuration,
   now: number,
 ): Index {
-  const index = toIndex(state.lastIndex + 1);
-  append(state, [createEntry(index, state.currentTerm, "configuration", encodeConfiguration(configuration))]);
+  const index = appendEntry(state, "configuration", encodeConfiguration(configuration));
   for (const id of membersOf(configuration)) {
     if (id !== state.id && !leader.peers.has(id)) leader.peers.set(id, createProgress(index, now));
   }
@@ -147,21 +141,20 @@ export function appendConfiguration(
 }
 
 /**
- * Allows entries of a newer format, from now on and for good, if all members understand it. A node that has an entry has the
- * configuration before it too. False: some do not, or have not said so to this leader, or a change is under way.
+ * Allows entries of a newer format, permanently. A node that has such an entry also has the configuration before it. False:
+ * not all members have told this leader that they understand the format, or a change is under way.
  */
 export function raiseFormat(state: State, { peers }: Leader, format: number): boolean {
-  const { configuration, configurationIndex, commitIndex, currentTerm: term } = state;
+  const { configuration, configurationIndex, commitIndex } = state;
   const isUnderstood = Array.from(peers.values()).every((peer) => peer.format >= format);
   if (!isUnderstood || isJoint(configuration) || configurationIndex > commitIndex) return false;
-  const data = encodeConfiguration({ ...configuration, format });
-  append(state, [createEntry(toIndex(state.lastIndex + 1), term, "configuration", data)]);
+  appendEntry(state, "configuration", encodeConfiguration({ ...configuration, format }));
   return true;
 }
 
 /**
- * A learner has caught up when it received, within an election timeout, all entries that had come in during its round
- * before (thesis §4.2.1). As a voter it then delays no commit.
+ * A learner has caught up when one round took at most an election timeout. In a round it receives the entries that came in
+ * during the round before (thesis §4.2.1). As a voter it then delays no commit.
  */
 export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: number): void {
   const catchUp = leader.catchUps.get(learner);
@@ -211,7 +204,7 @@ function dismiss(state: State, leader: Leader, now: number): void {
   becomeFollower(state, state.currentTerm, null, now, "removed");
 }
 
-/** So its followers need not wait for an election timeout (thesis §4.2.2). */
+/** A leader that leaves names a successor, so that its followers need not wait for an election timeout (thesis §4.2.2). */
 function nameSuccessor(state: State, leader: Leader): void {
   const { configuration, lastIndex, id: from, currentTerm: term, effects } = state;
   const to = configuration.voters.find((voter) => leader.peers.get(voter)?.matchIndex === lastIndex);
@@ -220,25 +213,24 @@ function nameSuccessor(state: State, leader: Leader): void {
 
 /** Why a forced recovery is refused. Nothing happened. */
 export type RecoveryRefusal =
-  /** A leader is at work, or was a moment ago, or this node has not listened long enough to exclude that. */
+  /** A leader was heard a moment ago, or this node has not listened long enough to rule that out. */
   | "has-leader"
   /** The request must name exactly the other members of the configuration in force: all of them are given up. */
   | "other-members"
   /** This node has half of a snapshot, so its logs can't be read yet. Another survivor must do it. */
   | "half-snapshot";
 
-/** Above the term of this node, if its clock is behind that term: more elections than lost members had without it. */
+/** How far the term jumps if the clock is behind it: more elections than the lost members can have held without this node. */
 const termLeap = 1_000;
 
 /**
- * Makes this node the only voter, after a quorum was lost for good. Committed entries that this node does not hold are
- * lost, and uncommitted entries that it holds will be committed. Not part of Raft: nodes that were given up and come back
- * are a second cluster of the same name, until this one tells them. The log keeps a record of the recovery.
+ * Makes this node the only voter, after a quorum was lost permanently. Committed entries that this node lacks are lost, and
+ * its uncommitted entries will be committed. This is not part of Raft: if the nodes that were given up come back, they are a
+ * second cluster of the same name until this node tells them. The log keeps a record of the recovery.
  *
- * The members that are given up may go through terms of which this node never hears. So its next term is `timestamp`, ms
- * since the epoch, which elections never reach. No entry and no volume of this cluster has a term of theirs, and of two
- * survivors that both go on alone, the later one is the newer. So even a node that was given up itself can go on, if the survivor is
- * lost too.
+ * The lost members may go through terms that this node never hears of. So its next term is `timestamp`, ms since the epoch,
+ * which elections never reach. Then no entry and no volume of this cluster shares a term with theirs. If two survivors both
+ * recover, the later one wins. So even a node that was given up can recover, if the survivor is lost too.
  */
 export function forceRecovery(
   state: State,
@@ -257,10 +249,7 @@ export function forceRecovery(
   resetElectionDeadline(state, now);
   state.leader = null;
   takeRole(state, { name: "candidate", votes: new Map() }, "forced-recovery");
-  const index = toIndex(state.lastIndex + 1);
-  const data = encodeConfiguration(alone(state, lost, timestamp));
-  append(state, [createEntry(index, state.currentTerm, "configuration", data)]);
-  return index;
+  return appendEntry(state, "configuration", encodeConfiguration(alone(state, lost, timestamp)));
 }
 
 function alone(

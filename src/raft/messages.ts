@@ -1,9 +1,22 @@
 import crc32c from "crc-32/crc32c.js";
 import type { Entry, EntryKind, Index, NodeId, Term } from "./types.ts";
 
+export type Message =
+  | PreVote
+  | PreVoteResponse
+  | RequestVote
+  | RequestVoteResponse
+  | AppendEntries
+  | AppendEntriesAccepted
+  | AppendEntriesRejected
+  | TimeoutNow
+  | Removed
+  | InstallSnapshot
+  | InstallSnapshotResponse;
+
 /**
- * The messages between nodes. All are one-way: an answer is a message of its own, so that loss, doubling and reordering
- * are ordinary.
+ * The part that all messages share. Messages are one-way: an answer is a message of its own, so loss, duplicates and
+ * reordering are ordinary. docs/development/raft.md has a table of them.
  */
 interface Envelope {
   readonly from: NodeId;
@@ -14,9 +27,7 @@ interface Envelope {
 
 /** The part that all requests share. */
 interface Question extends Envelope {
-  /**
-   * The index of the configuration that the sender acts by. A node that does not know the sender may have an older one.
-   */
+  /** The index of the sender's configuration. A receiver that does not know the sender may have an older one. */
   readonly configurationIndex: Index;
   /** The recovery term of the same configuration: see `compareMarks`. */
   readonly recoveryTerm: number;
@@ -58,7 +69,7 @@ export interface AppendEntries extends Question {
   readonly commitIndex: Index;
   /** The leader's latest read round (thesis §6.4), echoed by the answer. Unique within the term. */
   readonly round: number;
-  /** The cluster is idle and all up to `prevIndex` is committed: a node that holds exactly that may sleep. */
+  /** The cluster falls asleep. Everything up to `prevIndex` is committed, and a node that holds exactly that may sleep. */
   readonly sleep: boolean;
 }
 
@@ -67,13 +78,13 @@ export interface AppendEntriesAccepted extends Envelope {
   readonly round: number;
   /** The last index that the request proved to match: its `prevIndex` plus its entries. */
   readonly matchIndex: Index;
-  /** The follower sleeps. It starts no election until something wakes it. */
+  /** The follower is asleep. It starts no election until something wakes it. */
   readonly asleep: boolean;
-  /** Readers wait there: the leader tells it at once what is committed. */
+  /** Readers wait at the follower, so the leader announces each commit at once. */
   readonly hasReaders: boolean;
-  /** The size of its storage, bytes; 0: it does not say. */
+  /** The size of the follower's storage, bytes; 0: not known. */
   readonly storageBytes: number;
-  /** The newest format of entries that it understands. */
+  /** The newest format of entries that the follower understands. */
   readonly format: number;
 }
 
@@ -97,20 +108,20 @@ export interface InstallSnapshot extends Question {
   readonly type: "InstallSnapshot";
   /** Where the segment before this one ended. */
   readonly prevIndex: Index;
-  /** Where this one ends, and the term of that entry. The entry itself may be left out. */
+  /** Where this segment ends, and the term of that entry. The entry itself may be left out. */
   readonly lastIndex: Index;
   readonly lastTerm: Term;
   /** Rows that were dead as of this index may be left out. At or after `lastIndex`. */
   readonly snapshotIndex: Index;
   readonly entries: readonly Entry[];
-  /** CRC-32C over all of it, see `segmentChecksum`. */
+  /** See `segmentChecksum`. */
   readonly checksum: number;
 }
 
-/** The answer to every segment. It was refused if it begins after the commit index. */
+/** The answer to every segment. The follower refused the segment if `prevIndex` is beyond `commitIndex`. */
 export interface InstallSnapshotResponse extends Envelope {
   readonly type: "InstallSnapshotResponse";
-  /** The segment's. */
+  /** The segment's `prevIndex`. */
   readonly prevIndex: Index;
   /** The follower's commit index afterwards: it holds the leader's log up to here. */
   readonly commitIndex: Index;
@@ -119,35 +130,22 @@ export interface InstallSnapshotResponse extends Envelope {
 /** From a leader to its successor: campaign now (thesis §3.10). */
 export interface TimeoutNow extends Envelope {
   readonly type: "TimeoutNow";
-  /** Where both logs ended when it was sent. A late one, when there is more, is ignored. */
+  /** Where both logs ended when this was sent. If the successor's log has grown since, it ignores the message. */
   readonly lastIndex: Index;
 }
 
 /**
- * Tells a node to stop, from a node that knows its removal as committed. That is final, because numbers are not used
- * twice. Its `term` is 0: a removed node must not learn a term.
+ * Tells a node to stop, because the sender knows that its removal is committed. That is final: numbers are never reused. The
+ * `term` is 0, because a removed node must not learn a term.
  */
 export interface Removed extends Envelope {
   readonly type: "Removed";
-  /** Of the sender's committed configuration. If it is higher than the receiver's, the receiver was given up. */
+  /** The recovery term of the sender's committed configuration. If the receiver's is lower, it was given up. */
   readonly recoveryTerm: Term;
 }
 
-export type Message =
-  | PreVote
-  | PreVoteResponse
-  | RequestVote
-  | RequestVoteResponse
-  | AppendEntries
-  | AppendEntriesAccepted
-  | AppendEntriesRejected
-  | TimeoutNow
-  | Removed
-  | InstallSnapshot
-  | InstallSnapshotResponse;
-
-/** The position in this list is part of the checksum: add only at the end. */
-const entryKinds: readonly EntryKind[] = ["noop", "command", "configuration"];
+/** A kind's position in this list is part of checksums, messages and backups: add only at the end. */
+export const entryKinds: readonly EntryKind[] = ["noop", "command", "configuration"];
 
 /** All checksums share this buffer: a new one costs more than the checksum of a short entry. */
 const headerBytes = new Uint8Array(17);

@@ -3,10 +3,10 @@ import { firstFormat } from "./format.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
 /**
- * What a leader knows of one peer (paper figure 2, `nextIndex` and `matchIndex`).
+ * What a leader knows of one peer (paper figure 2). docs/development/raft.md has a diagram of the modes.
  *
- * - `probe`: it is not known where the logs match. One AppendEntries at a time asks.
- * - `replicate`: it is known. Entries are sent ahead of their answers, up to a window.
+ * - `probe`: it is not known where the logs match. One AppendEntries is sent at a time, to find out.
+ * - `replicate`: the logs match. Entries are sent ahead of their answers, up to a window.
  * - `snapshot`: the peer lacks compacted entries. Segments are sent ahead of their answers, from its commit index on.
  */
 export interface Progress {
@@ -18,46 +18,46 @@ export interface Progress {
    * restart may be lower than what the peer holds.
    */
   nextIndex: Index;
-  /** In `probe`: the question was sent, and is repeated with the next heartbeat. In `snapshot`: the peer is silent. */
+  /** In `probe`: the next probe waits for an answer or a heartbeat. In `snapshot`: segments wait until the peer answers. */
   paused: boolean;
   /** The last index of each unanswered AppendEntries with entries, or segment of a snapshot. */
   inflight: Index[];
   /** In `snapshot`: the peer's last known commit index, and when it last grew or sending began again, ms. */
   told: Index;
   toldAt: number;
-  /** The commit index behind which segments were last sent again; null: none were. */
+  /** In `snapshot`: the commit index from which segments were last sent again. Null: none were. */
   resentFrom: Index | null;
   /** When anything was last sent, ms. */
   sentAt: number;
-  /** The latest read round that was sent to it, and that it acknowledged. */
+  /** The latest read round that was sent to the peer, and the latest that it acknowledged. */
   sentRound: number;
   ackedRound: number;
   /**
-   * Up to where the last message to it lets it commit, which is never beyond the entries that the message is about; or its
-   * commit index when it rejected one.
+   * How far the last message lets the peer commit: never beyond the entries that the message covers. After a rejection: the
+   * peer's own commit index.
    */
   sentCommit: Index;
-  /** The latest round to which it answered that it sleeps. */
+  /** The latest round to which the peer answered that it is asleep. */
   asleepRound: number;
-  /** Readers wait there, as it said last. */
+  /** Whether readers wait at the peer, by its last answer. */
   hasReaders: boolean;
-  /** The size of its storage, as it said last, bytes; 0: not known. */
+  /** The size of the peer's storage by its last answer, bytes; 0: not known. */
   storageBytes: number;
-  /** The newest format of entries that it understands, as it said last; the first until it has answered. */
+  /** The newest format of entries that the peer understands; `firstFormat` until it has answered. */
   format: number;
-  /** When it last answered in this term, or when the leader began to wait for it: at its election, or after a sleep, ms. */
+  /** When the peer last answered, or when the leader began to wait for it (at its election, or on waking), ms. */
   ackedAt: number;
-  /** When it really answered last, ms. Minus infinity: not since the leader began or restarted. */
+  /** When the peer really last answered, ms. Minus infinity: not since the leader began or restarted. */
   answeredAt: number;
-  /** When any message of it last arrived, also a request for votes, ms. */
+  /** When any message last arrived from the peer, even a request for votes, ms. */
   heardAt: number;
-  /** Reads do not wait for it: since its last answer, a message to it was lost, or it kept a read waiting. */
+  /** Reads do not wait for the peer: since its last answer, a message to it was lost, or it kept a read waiting. */
   isSilent: boolean;
-  /** The cluster sleeps without it: it was not heard for several election timeouts. */
+  /** The cluster sleeps without the peer: it was not heard for several election timeouts. */
   isAbsent: boolean;
 }
 
-/** A peer of which a new leader knows nothing. It assumes that the logs are the same (paper §5.3). */
+/** A peer that a new leader knows nothing about. The leader assumes that their logs are the same (paper §5.3). */
 export function createProgress(nextIndex: Index, now: number): Progress {
   return {
     mode: "probe",
@@ -84,7 +84,7 @@ export function createProgress(nextIndex: Index, now: number): Progress {
   };
 }
 
-/** A peer that holds the whole log and knows all of it as committed. */
+/** A peer that holds the whole log and knows that all of it is committed. */
 export function settledProgress(lastIndex: Index, round: number, now: number): Progress {
   return {
     ...createProgress(toIndex(lastIndex + 1), now),
@@ -100,14 +100,14 @@ export function absentProgress(lastIndex: Index, ackedAt: number, now: number): 
 }
 
 /**
- * Whether a message without entries, sent now, lets the peer commit more than the last message to it. While it gets a
- * snapshot, the segments do that, and it rejects all else.
+ * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a snapshot: the segments
+ * commit, and the peer rejects heartbeats.
  */
 export function lacksCommit({ mode, sentCommit, nextIndex }: Progress, commitIndex: Index): boolean {
   return mode !== "snapshot" && sentCommit < Math.min(commitIndex, nextIndex - 1);
 }
 
-/** The peer holds all up to `matchIndex`. From now on entries are sent ahead of their answers. */
+/** The peer holds everything up to `matchIndex`. From now on entries are sent ahead of their answers. */
 export function acceptedUpTo(progress: Progress, matchIndex: Index): void {
   if (matchIndex > progress.matchIndex) progress.matchIndex = matchIndex;
   const afterMatch = toIndex(progress.matchIndex + 1);
@@ -120,7 +120,7 @@ export function acceptedUpTo(progress: Progress, matchIndex: Index): void {
   progress.inflight = progress.inflight.filter((lastIndex) => lastIndex > progress.matchIndex);
 }
 
-/** A message was lost: probe again from `nextIndex`. */
+/** It is no longer known where the logs match: probe from `nextIndex`. */
 export function probeFrom(progress: Progress, nextIndex: Index, paused: boolean): void {
   progress.mode = "probe";
   progress.nextIndex = nextIndex;

@@ -21,13 +21,15 @@ import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replic
 import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
 import { compact, pauseSnapshot } from "./snapshot.ts";
 import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
-import { type Index, invariant, type NodeId, type Term, toIndex } from "./types.ts";
+import { type Entry, type Index, invariant, type NodeId, type Term, toIndex } from "./types.ts";
+
+/** The place of a new entry. It is committed only if this index is committed with this term. */
+type Proposed = Pick<Entry, "index" | "term">;
 
 /**
- * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version) as a
- * pure state machine. Messages, proposals and the time go in; after each input, `ready` gives all effects
- * and must be called, and its `persist` written, before the next input. Times are in ms on a clock of the
- * host's choice that never goes back.
+ * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version) as a pure state
+ * machine. Messages, proposals and the time go in. After each input the host must call `ready`, which returns all effects,
+ * and write its `persist`. Times are in ms, on any clock that never goes back.
  */
 export class Raft {
   readonly #state: State;
@@ -42,7 +44,7 @@ export class Raft {
     return this.#state;
   }
 
-  /** A message from a peer: maybe late, doubled, or from a node that is no member. */
+  /** Handles a message. It may be late, a duplicate, or from a node that is not a member. */
   step(message: Message, now: number): void {
     const state = this.#state;
     this.#expectTaken();
@@ -58,8 +60,8 @@ export class Raft {
   }
 
   /**
-   * The leader is needed: a sleeping node wakes. To be called before `propose`, `read`, `transfer` and `changeMembers`,
-   * and before one of these is handed on to another node.
+   * Notes that the leader is needed, and wakes this node if it is asleep. Call it before `propose`, `read`, `transfer` and
+   * `changeMembers`, and before such a request is forwarded to another node.
    */
   wake(now: number): void {
     const state = this.#state;
@@ -67,8 +69,8 @@ export class Raft {
     else if (state.role.name === "leader") keepAwake(state, state.role, now);
   }
 
-  /** The leader appends `data`, of this format, to its log; it may never be committed. Refused: nothing happened. */
-  propose(data: Uint8Array, format = firstFormat): { readonly index: Index; readonly term: Term } | NotTaken {
+  /** The leader appends `data` to its log. The entry may never be committed. After a refusal, nothing has happened. */
+  propose(data: Uint8Array, format = firstFormat): Proposed | NotTaken {
     const state = this.#state;
     this.#expectTaken();
     this.#expectAwake();
@@ -80,7 +82,7 @@ export class Raft {
     return { index, term: state.currentTerm };
   }
 
-  /** A leader at work appends an entry without effect, so that the one before it can be compacted. */
+  /** A leader that is awake appends a no-op, so that the entry before it can be compacted. */
   appendNoop(): void {
     const { role, sleep } = this.#state;
     this.#expectTaken();
@@ -88,9 +90,9 @@ export class Raft {
   }
 
   /**
-   * Begins a linearizable read that covers `atLeast` and all that is committed; gives its context, unique
-   * within the term. `ready` hands it out when confirmed; never, if this node stops leading first. `asker`: the peer that
-   * handed it on.
+   * Begins a linearizable read that covers `atLeast` and all that is committed. Returns its context, which is unique within
+   * the term. `ready` hands the read out when it is confirmed, unless this node stops leading first. `asker` is the peer
+   * that forwarded the read.
    */
   read(atLeast: Index, asker: Asker | null = null): number | "not-leader" {
     const state = this.#state;
@@ -116,10 +118,7 @@ export class Raft {
    * Begins a change of the members. It continues by itself, through later leaders too: added nodes are learners first,
    * then a joint configuration brings the whole change into force, and is left (paper §6, thesis §4.3).
    */
-  changeMembers(
-    change: MembersChange,
-    now: number,
-  ): { readonly index: Index; readonly term: Term } | "not-leader" | ChangeRefusal {
+  changeMembers(change: MembersChange, now: number): Proposed | "not-leader" | ChangeRefusal {
     const state = this.#state;
     this.#expectTaken();
     this.#expectAwake();
@@ -129,27 +128,23 @@ export class Raft {
     return { index: appendConfiguration(state, state.role, next, now), term: state.currentTerm };
   }
 
-  /** After the loss of a quorum, and never before: see `forceRecovery`. `timestamp` is ms since the epoch. */
-  recover(
-    lost: readonly NodeId[],
-    timestamp: number,
-    now: number,
-  ): { readonly index: Index; readonly term: Term } | RecoveryRefusal {
+  /** Only for the loss of a quorum: see `forceRecovery`. `timestamp` is ms since the epoch. */
+  recover(lost: readonly NodeId[], timestamp: number, now: number): Proposed | RecoveryRefusal {
     this.#expectTaken();
     this.#expectAwake();
     const index = forceRecovery(this.#state, lost, timestamp, now);
     return typeof index === "string" ? index : { index, term: this.#state.currentTerm };
   }
 
-  /** Time has passed: campaign, or notice that a majority was not heard for too long. */
+  /** Does what is due: starts an election, steps down if no majority was heard, ends a late transfer, probes absent peers. */
   tick(now: number): void {
     this.#expectTaken();
     doWhatIsDue(this.#state, now);
   }
 
   /**
-   * As `tick`, for a request, because the platform may ring an alarm a minute late: starts an election, or ends a transfer. A leader does
-   * not step down here. Its peers may be silent only because it has sent no heartbeat.
+   * The `tick` of a request, because the platform may ring an alarm a minute late. It starts an election or ends a transfer.
+   * A leader does not step down here: its peers may be silent only because it has sent no heartbeat.
    */
   tickForRequest(now: number): void {
     const { role } = this.#state;
@@ -172,8 +167,8 @@ export class Raft {
   }
 
   /**
-   * Whether the entry at `index`, up to which the log must reach, is that of `term`: a leader never rewrites its own.
-   * Null if that is not known any more, because a snapshot leaves it out.
+   * Whether the entry at `index` has this term. The log must reach `index`. Null: a snapshot has left the entry out. A
+   * leader need not read its own entries, because it never rewrites them.
    */
   isOfTerm(index: Index, term: Term): boolean | null {
     const state = this.#state;
@@ -189,18 +184,18 @@ export class Raft {
     compact(this.#state, index);
   }
 
-  /** Whether readers wait here for commits. The answers to the leader say so, which then tells of each commit at once. */
+  /** Sets whether readers wait here for commits. Answers report it to the leader, which then announces each commit at once. */
   expectCommits(hasReaders: boolean): void {
     this.#state.hasReaders = hasReaders;
   }
 
-  /** The size of the storage here, bytes. The answers to the leader say it. */
+  /** Sets the size of this node's storage, bytes. Answers report it to the leader. */
   reportStorage(bytes: number): void {
     this.#state.storageBytes = bytes;
   }
 
-  /** Whether this node leads a cluster that the next `replicate` can begin to lay to rest. */
-  mayRest(now: number): boolean {
+  /** Whether this node leads a cluster that can begin to fall asleep with the next `replicate`. */
+  maySleep(now: number): boolean {
     const { role, sleep } = this.#state;
     if (role.name !== "leader" || sleep !== null || role.sleepRound !== null) return false;
     // A leader without peers confirms its reads itself, and then nothing keeps it awake.
@@ -209,13 +204,13 @@ export class Raft {
   }
 
   /**
-   * To be called once all inputs at hand were processed: a leader sends what its peers lack. `mayRest`: the host has
-   * nothing left to do, so the cluster may fall asleep.
+   * A leader sends what its peers lack. Call it at the end of each cycle. `isHostDone`: the host has nothing left to do, so
+   * the cluster may fall asleep.
    */
-  replicate(now: number, mayRest = true): void {
+  replicate(now: number, isHostDone = true): void {
     this.#expectTaken();
     const { role, sleep } = this.#state;
-    if (role.name === "leader" && sleep === null) replicate(this.#state, role, now, mayRest);
+    if (role.name === "leader" && sleep === null) replicate(this.#state, role, now, isHostDone);
   }
 
   /** How far this node has written, to be passed to `durable` later. */
@@ -224,8 +219,8 @@ export class Raft {
   }
 
   /**
-   * All that was written when `mark` was taken is durable. A mark of an older term is ignored: the entries that it
-   * covered may have been rewritten since.
+   * Everything that was written when `mark` was taken is durable. A mark of an older term is ignored: its entries may have
+   * been rewritten since.
    */
   durable(mark: DurableMark, now: number): void {
     const state = this.#state;
@@ -240,7 +235,7 @@ export class Raft {
     return takeEffects(this.#state);
   }
 
-  /** When `tick` and `replicate` are next due; null: no need to wake for anything. */
+  /** When `tick` and `replicate` are next due. Null: never. */
   wakeAt(): number | null {
     return dueAt(this.#state);
   }
@@ -254,9 +249,6 @@ export class Raft {
   }
 }
 
-/**
- * Does what is due: starts an election, steps down if no majority was heard, gives up a transfer that did not succeed.
- */
 function doWhatIsDue(state: State, now: number): void {
   const { role } = state;
   if (state.sleep !== null) {

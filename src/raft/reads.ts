@@ -5,8 +5,8 @@ import { type Index, type NodeId, toIndex } from "./types.ts";
 export const noReads = (): PendingReads => ({ round: 0, confirmedRound: 0, waiting: [], contexts: 0 });
 
 /**
- * Begins a read that covers `atLeast` and all that is committed now. Returns its context. A peer that asks after its read
- * began, and is in this term, confirms the read as an answer to the next round would: no later leader had its vote.
+ * Begins a read that covers `atLeast` and all that is committed now, and returns its context. If `asker` is in this term,
+ * its question counts as its answer to the next round: no later leader had its vote when the read began.
  */
 export function beginRead(state: State, leader: Leader, atLeast: Index, asker: Asker | null): number {
   const { reads } = leader;
@@ -50,7 +50,7 @@ export function settleReads(state: State, leader: Leader): void {
   const isSettled = (read: PendingRead): boolean => isConfirmed(read) && read.index <= state.commitIndex;
   for (const { context, index, follower } of reads.waiting.filter(isSettled)) {
     state.effects.reads.push({ context, index });
-    // Maybe no round tells it what is committed, and the reader waits there until it knows.
+    // The reader waits at the follower until that learns of the commit, and no further round may come to tell it.
     const progress = follower === null ? undefined : leader.peers.get(follower);
     if (progress !== undefined) progress.hasReaders = true;
   }

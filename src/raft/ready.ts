@@ -1,7 +1,7 @@
 import type { Message } from "./messages.ts";
 import type { Entry, HardState, Index, SleepMark, SnapshotMark, Term } from "./types.ts";
 
-/** What must reach the disk, as one transaction, in this order: hard state, sleep, truncation, snapshot, entries. */
+/** The writes of an input: one transaction, in the order of these fields. */
 export interface Persist {
   readonly hardState: HardState | null;
   /** The mark of a node that falls asleep. `awake` clears it, null leaves it as it is. */
@@ -12,17 +12,17 @@ export interface Persist {
   readonly append: readonly Entry[];
 }
 
-/** Whether a sleep ends with an entry, which makes its mark void: then the mark need not be cleared. */
+/** Whether a sleep ends with a new entry. The entry voids the sleep mark, so the mark need not be cleared. */
 export const voidsMark = ({ sleep, append }: Persist): boolean => sleep === "awake" && append.length > 0;
 
-/** The new mark. If a snapshot came in and the log was shorter, the log ends at the mark. */
+/** A new snapshot mark. If a segment came in and the log was shorter, the log now ends at the mark. */
 export interface SnapshotWrite {
   readonly mark: SnapshotMark;
-  /** Entries that came in, after the end of the log and up to the mark, with gaps. */
+  /** The entries of the segment, after the end of the log and up to the mark, with gaps. */
   readonly rows: readonly Entry[];
 }
 
-/** A read that a majority confirmed. It covers all entries up to `index`, which are committed. */
+/** A read that a quorum confirmed. It covers all entries up to `index`, which are committed. */
 export interface ConfirmedRead {
   readonly context: number;
   readonly index: Index;
@@ -59,5 +59,5 @@ export type NotTaken =
   | "not-leader"
   /** Too much is proposed and not yet committed. */
   | "busy"
-  /** Not all members have said yet that they understand its format. */
+  /** Not all members have said yet that they understand the entry's format. */
   | "upgrade-under-way";

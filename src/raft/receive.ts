@@ -35,10 +35,7 @@ import { type Entry, type Index, invariant, toIndex } from "./types.ts";
 
 type OfTerm = Exclude<Message, Removed>;
 
-/**
- * Handles a sound message of a node that is heard. By its term it raises this node's term, is refused, or goes to its
- * handler.
- */
+/** Handles a message that passed `isHeard` and `soundnessOf`. A newer term is entered first, and an older one is refused. */
 export function receive(state: State, message: Message, now: number): void {
   if (message.type === "Removed") {
     onRemoved(state, message, now);
@@ -85,7 +82,7 @@ function answerStale(state: State, message: OfTerm): void {
   }
 }
 
-/** Passes a message of the present term, or a pre-vote question about a later one, to its handler. */
+/** Passes a message of the current term, or a pre-vote about a later one, to its handler. */
 function dispatch(state: State, message: OfTerm, now: number): void {
   switch (message.type) {
     case "PreVote":
@@ -111,39 +108,25 @@ function dispatch(state: State, message: OfTerm, now: number): void {
       followSender(state, message, now);
       onInstallSnapshot(state, message);
       break;
-    default:
-      dispatchToLeader(state, message, now);
+    // A node that no longer leads ignores the answers of followers.
+    case "AppendEntriesAccepted":
+      if (state.role.name === "leader") onAccepted(state, state.role, message, now);
+      break;
+    case "AppendEntriesRejected":
+      if (state.role.name === "leader") onRejected(state, state.role, message, now);
+      break;
+    case "InstallSnapshotResponse":
+      if (state.role.name === "leader") onInstallSnapshotResponse(state, state.role, message, now);
+      break;
   }
 }
 
-/** Only the leader of the present term sends this, so the leader was heard, whatever the message contains. */
+/** Only the leader of the current term sends entries and segments. So the leader was heard, whatever the message contains. */
 function followSender(state: State, { from }: Message, now: number): void {
   invariant(state.role.name !== "leader", `two leaders in term ${state.currentTerm}`);
   becomeFollower(state, state.currentTerm, from, now, "leader-heard");
   state.leaderHeardAt = now;
   resetElectionDeadline(state, now);
-}
-
-type AnswerToLeader = Extract<
-  Message,
-  { readonly type: "AppendEntriesAccepted" | "AppendEntriesRejected" | "InstallSnapshotResponse" }
->;
-
-/** A node that does not lead any more ignores answers of followers. */
-function dispatchToLeader(state: State, message: AnswerToLeader, now: number): void {
-  const { role } = state;
-  if (role.name !== "leader") return;
-  switch (message.type) {
-    case "AppendEntriesAccepted":
-      onAccepted(state, role, message, now);
-      break;
-    case "AppendEntriesRejected":
-      onRejected(state, role, message, now);
-      break;
-    case "InstallSnapshotResponse":
-      onInstallSnapshotResponse(state, role, message, now);
-      break;
-  }
 }
 
 /**
@@ -168,8 +151,8 @@ function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): bo
 }
 
 /**
- * Tells a node that is not in the committed configuration to stop: if it was removed, and asks for votes or leads an older term;
- * or if it was given up by a forced recovery, whatever it asks. Nothing else changes here.
+ * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks for votes or
+ * leads an older term. A node that a forced recovery gave up gets it for any request. Nothing else changes here.
  */
 export function dismissStranger(state: State, message: Message): void {
   if (!("configurationIndex" in message)) return;
@@ -179,23 +162,19 @@ export function dismissStranger(state: State, message: Message): void {
   const committed = committedConfiguration(state);
   const { recoveryTerm, nextId } = committed;
   const wasGivenUp = message.recoveryTerm < recoveryTerm;
-  if (
-    isMember(committed, to) ||
-    !(wasGivenUp || ((asksForVotes || message.term < state.currentTerm) && to < nextId))
-  )
-    return;
+  const wasRemoved = (asksForVotes || message.term < state.currentTerm) && to < nextId;
+  if (isMember(committed, to) || !(wasGivenUp || wasRemoved)) return;
   state.effects.messages.push({ type: "Removed", from: state.id, to, term: 0, recoveryTerm });
 }
 
-/** Whether a message arrived sound. */
-export interface Soundness {
-  /** If not, it is dropped like a lost message. */
+interface Soundness {
+  /** An unsound message is dropped, as if it were lost. */
   readonly isSound: boolean;
   /** How many entries arrived damaged; a segment counts as one. */
   readonly damaged: number;
 }
 
-/** A message is sound if it is as its author wrote it, and if it could be right at all. */
+/** A message is sound if its checksums are right and its indexes and terms are in order. */
 export function soundnessOf(message: Message): Soundness {
   if (message.type === "AppendEntries") return soundnessOfEntries(message);
   if (message.type !== "InstallSnapshot") return { isSound: true, damaged: 0 };
@@ -203,7 +182,6 @@ export function soundnessOf(message: Message): Soundness {
   return { isSound, damaged: isSound ? 0 : 1 };
 }
 
-/** Entries must follow each other, and be as their author wrote them. */
 function soundnessOfEntries({ entries, prevIndex, prevTerm, term }: AppendEntries): Soundness {
   const damaged = entries.filter((entry) => !isIntact(entry)).length;
   const inOrder = entries.every((entry, i) => {
@@ -213,7 +191,6 @@ function soundnessOfEntries({ entries, prevIndex, prevTerm, term }: AppendEntrie
   return { isSound: damaged === 0 && inOrder, damaged };
 }
 
-/** Whether a segment is as its sender sent it, and valid. */
 function isSoundSegment(message: InstallSnapshot): boolean {
   const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries, term } = message;
   const last = entries.at(-1);
@@ -229,9 +206,9 @@ function isSoundSegment(message: InstallSnapshot): boolean {
   return inOrder && hasRightEnds && entries.every(isIntact) && segmentChecksum(message) === message.checksum;
 }
 
-/** From the leader of the present term (paper figure 2, AppendEntries, receiver). */
+/** Handles entries from the leader of the current term (paper figure 2, AppendEntries, receiver). */
 function onAppendEntries(state: State, message: AppendEntries): void {
-  // All before the snapshot's end is committed, so the leader has the same.
+  // Everything before the snapshot's end is committed, so the leader has the same entries.
   const isKnown = message.prevIndex < state.snapshot.index;
   if (!isKnown && termAt(state, message.prevIndex) !== message.prevTerm) {
     reject(state, message);
@@ -284,7 +261,7 @@ function truncateFrom(state: State, index: Index): void {
   if (state.configurationIndex >= index) adoptConfiguration(state, state.lastIndex);
 }
 
-/** A hint at the last entry that may match, so that the leader skips whole terms. */
+/** Rejects with a hint at the last entry that may match, so that the leader skips whole terms. */
 function reject(state: State, message: AppendEntries): void {
   const { id: from, currentTerm: term, commitIndex } = state;
   const { from: to, prevIndex, round } = message;

@@ -1,21 +1,21 @@
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
-import { markAbsent, sleep } from "./sleep.ts";
+import { advanceSleep, markAbsent } from "./sleep.ts";
 import { sendSegment } from "./snapshot.ts";
 import { type Leader, type State, termAt } from "./state.ts";
 import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
 
-/** Entries in one message, at most: if a peer lacks a million entries, each round must not read them all. */
+/** The most entries in one message. If a peer lacks a million entries, each round must not read them all. */
 const entriesMax = 1_024;
 
 /**
  * Releases the reads that are confirmed by now. Then sends each peer what it lacks, as far as its window allows, and a
  * heartbeat to all if one is due. A sleeping leader sends nothing.
  */
-export function replicate(state: State, leader: Leader, now: number, mayRest: boolean): void {
+export function replicate(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   settleReads(state, leader);
-  sleep(state, leader, now, mayRest);
+  advanceSleep(state, leader, now, isHostDone);
   if (state.sleep !== null) return;
   const heartbeatDue = Array.from(leader.peers.values()).some(
     ({ sentAt }) => now - sentAt >= state.options.heartbeatMs,
@@ -37,7 +37,7 @@ export function replicate(state: State, leader: Leader, now: number, mayRest: bo
   if (markAbsent(state, leader, now) || readsNeedEntry(state, leader, now)) appendNoop(state);
 }
 
-/** A sleeping leader sends a heartbeat to its absent peers. It has no new entry and no new round, so the leader's mark stays true. */
+/** A sleeping leader sends its absent peers a heartbeat. That has no new entry and no new round, so the sleep mark stays true. */
 export function probeAbsent(state: State, leader: Leader, now: number): void {
   for (const [peer, progress] of leader.peers) {
     if (!progress.isAbsent) continue;
@@ -47,8 +47,8 @@ export function probeAbsent(state: State, leader: Leader, now: number): void {
 }
 
 /**
- * One message a round, however much there is to send, because one call must arrive in time. A probe carries entries
- * only once, and only those of the leader's own term, where the logs probably match.
+ * The entries of the next message. A peer gets one message at a time, however much it lacks, because each call must arrive
+ * in time. A probe carries entries only once, and only from the leader's own term, where the logs probably match.
  */
 function entriesFor(state: State, leader: Leader, progress: Progress): readonly Entry[] {
   const { mode, paused, nextIndex, inflight } = progress;
@@ -58,7 +58,7 @@ function entriesFor(state: State, leader: Leader, progress: Progress): readonly 
   return (mode === "probe" ? isHopeful : hasRoom) ? nextEntries(state, progress) : [];
 }
 
-/** Compacted entries can't be sent. First the peer is asked whether it needs a snapshot. */
+/** Compacted entries can't be sent. A probe at the snapshot's end finds out whether the peer needs the snapshot. */
 function stayBehindSnapshot({ snapshot }: State, progress: Progress): void {
   const { mode, paused, nextIndex } = progress;
   if (mode === "snapshot" || nextIndex > snapshot.index) return;
@@ -78,7 +78,7 @@ function nextEntries(state: State, { nextIndex }: Progress): readonly Entry[] {
   if (nextIndex > state.lastIndex) return [];
   const to = toIndex(Math.min(state.lastIndex, nextIndex + entriesMax - 1));
   const entries = state.log.entries(nextIndex, to, state.options.appendBytesMax);
-  // The peer must wait for them. All else goes on.
+  // The entries can't be read now. The peer waits for them, and everything else goes on.
   if (entries === null) return [];
   invariant(entries[0]?.index === nextIndex, `the log has no entry ${nextIndex}`);
   return entries;
@@ -127,10 +127,7 @@ export function endLateTransfer(leader: Leader, now: number): void {
   if (leader.transfer !== null && now >= leader.transfer.deadline) leader.transfer = null;
 }
 
-/**
- * Tells the target to campaign once it holds the whole log, and again with each heartbeat, in case the message was
- * lost.
- */
+/** Tells the target to campaign once it holds the whole log, and again with each heartbeat, in case the message was lost. */
 function tellTarget(state: State, leader: Leader, heartbeatDue: boolean): void {
   const { transfer } = leader;
   if (transfer === null || (transfer.isTold && !heartbeatDue)) return;

@@ -5,7 +5,7 @@ import { type Progress, probeFrom } from "./progress.ts";
 import { type Leader, resetElectionDeadline, type State } from "./state.ts";
 import { invariant, type NodeId, type SleepMark, toIndex } from "./types.ts";
 
-/** A peer is absent after this many election timeouts without a message. A peer that is awake asks for votes every one or two. */
+/** A peer is absent after this many election timeouts without a message. If awake, it asks for votes every one or two. */
 const absentAfterTimeouts = 5;
 
 /** A sleeping leader probes its absent peers once in this many election timeouts. */
@@ -13,6 +13,28 @@ const probeEveryTimeouts = 30;
 
 const presentPeers = ({ peers }: Leader): readonly Progress[] =>
   Array.from(peers.values()).filter(({ isAbsent }) => !isAbsent);
+
+/**
+ * Takes the next step towards sleep, or cancels it. The message that announces the last commit puts the followers to sleep.
+ * Once all present followers have answered that they are asleep, the leader falls asleep too. This takes a round of its own,
+ * so that earlier answers don't count. It begins only if `isHostDone`.
+ */
+export function advanceSleep(state: State, leader: Leader, now: number, isHostDone: boolean): void {
+  if (!maySleep(state, leader, now) || (leader.sleepRound === null && !isHostDone)) {
+    cancelSleep(leader);
+    return;
+  }
+  if (leader.sleepRound === null) {
+    leader.reads.round += 1;
+    leader.sleepRound = leader.reads.round;
+  }
+  const round = leader.sleepRound;
+  const { currentTerm: term, id, lastIndex: index } = state;
+  const asleep = presentPeers(leader).every(({ asleepRound }) => asleepRound >= round);
+  if (!asleep) return;
+  const absent = Array.from(leader.peers).flatMap(([peer, { isAbsent }]) => (isAbsent ? [peer] : []));
+  fallAsleep(state, { term, leader: id, index, round, ...(absent.length > 0 && { absent }) });
+}
 
 /** Whether nothing is under way and the whole log is committed, and all present nodes hold it. */
 function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Leader): boolean {
@@ -25,22 +47,23 @@ function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Lea
 }
 
 /**
- * When an idle leader may sleep. To stay awake for `sleepAfterMs` costs as much as to sleep and wake. So it waits that
- * long for more work, but only if the last work followed the one before it within that time: the others come alone.
+ * To stay awake for `sleepAfterMs` costs as much as to fall asleep and wake. So a busy leader waits that long for more work.
+ * After work that came alone, it does not wait.
  */
-const restsAt = ({ options }: State, { workedAt, isBusy }: Leader): number =>
+const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): number =>
   isBusy ? workedAt + options.sleepAfterMs : workedAt;
 
 /** Whether the cluster may sleep. A peer that does not answer keeps it awake, until that peer counts as absent. */
 export function maySleep(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
-  if (sleepAfterMs === 0 || now < restsAt(state, leader) || !isSettled(state, leader)) return false;
+  if (sleepAfterMs === 0 || now < staysAwakeUntil(state, leader) || !isSettled(state, leader)) return false;
   return presentPeers(leader).every(({ ackedAt }) => now - ackedAt < electionTimeoutMs);
 }
 
 /**
- * Marks the peers that were not heard for long as absent, while a majority answers. True if there are new ones: then the leader
- * must append an entry. They lack it when they come back, so sleeping nodes, which hear no leader, still refuse to vote for them.
+ * Marks peers as absent that were not heard for a long time, while a majority answers. True if it marked any: then the
+ * leader must append an entry. The absent peers lack that entry when they come back. So sleeping nodes, which hear no
+ * leader, still refuse to vote for them.
  */
 export function markAbsent(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
@@ -57,20 +80,20 @@ export function markAbsent(state: State, leader: Leader, now: number): boolean {
   return true;
 }
 
-/** A message of `peer` has reached the leader. If the peer was absent, the cluster is awake until it has caught up. */
+/** A message from `peer` has reached the leader. If the peer was absent, the cluster stays awake until it has caught up. */
 export function markPresent(state: State, leader: Leader, peer: NodeId, now: number): void {
   const progress = leader.peers.get(peer);
   if (progress === undefined) return;
   progress.heardAt = now;
   if (!progress.isAbsent) return;
   wake(state, now);
-  endRest(leader);
+  cancelSleep(leader);
   progress.isAbsent = false;
 }
 
 /**
- * When a sleeping leader next probes its absent peers. Null: none is absent. A peer that was asleep when it was cut off does not
- * know what it has missed, so it never asks.
+ * When a sleeping leader next probes its absent peers. Null: none is absent. A peer that was cut off in its sleep does not
+ * know that it missed anything, so it never asks.
  */
 export function probesAt({ options }: State, { peers }: Leader): number | null {
   const absent = Array.from(peers.values()).find(({ isAbsent }) => isAbsent);
@@ -79,40 +102,18 @@ export function probesAt({ options }: State, { peers }: Leader): number | null {
 
 /** When a leader without peers, which has no heartbeats to send, must check whether it may sleep. Null: never. */
 export function sleepsAt(state: State, leader: Leader): number | null {
-  return state.options.sleepAfterMs > 0 && isSettled(state, leader) ? restsAt(state, leader) : null;
-}
-
-/**
- * Lets an idle cluster sleep: the message that tells the followers of the last commit puts them to sleep, and once all
- * present ones have answered that they sleep, the leader sleeps too. This is a round of its own, so that answers to an earlier round
- * don't count. `mayBegin`: the host has nothing left to do.
- */
-export function sleep(state: State, leader: Leader, now: number, mayBegin: boolean): void {
-  if (!maySleep(state, leader, now) || (leader.sleepRound === null && !mayBegin)) {
-    endRest(leader);
-    return;
-  }
-  if (leader.sleepRound === null) {
-    leader.reads.round += 1;
-    leader.sleepRound = leader.reads.round;
-  }
-  const round = leader.sleepRound;
-  const { currentTerm: term, id, lastIndex: index } = state;
-  const asleep = presentPeers(leader).every(({ asleepRound }) => asleepRound >= round);
-  if (!asleep) return;
-  const absent = Array.from(leader.peers).flatMap(([peer, { isAbsent }]) => (isAbsent ? [peer] : []));
-  fallAsleep(state, { term, leader: id, index, round, ...(absent.length > 0 && { absent }) });
+  return state.options.sleepAfterMs > 0 && isSettled(state, leader) ? staysAwakeUntil(state, leader) : null;
 }
 
 /** There is work for the leader. */
 export function keepAwake({ options }: State, leader: Leader, now: number): void {
   leader.isBusy = now - leader.workedAt <= options.sleepAfterMs;
   leader.workedAt = now;
-  endRest(leader);
+  cancelSleep(leader);
 }
 
-/** Heartbeats wake the nodes that sleep already. */
-function endRest(leader: Leader): void {
+/** Ends the round of falling asleep. Heartbeats are due at once, and wake the followers that are asleep already. */
+function cancelSleep(leader: Leader): void {
   if (leader.sleepRound === null) return;
   leader.sleepRound = null;
   for (const progress of leader.peers.values()) progress.sentAt = Number.NEGATIVE_INFINITY;
@@ -123,12 +124,12 @@ export function fallAsleep(state: State, mark: SleepMark): void {
   invariant(state.commitIndex === mark.index, `not all up to ${mark.index} is committed`);
   state.sleep = mark;
   state.effects.sleepChanged = true;
-  // They may remove rows as they fall asleep and in their sleep, and say nothing then.
+  // Peers may remove rows while they fall asleep or sleep, and do not report their new size.
   if (state.role.name === "leader")
     for (const progress of state.role.peers.values()) progress.storageBytes = 0;
 }
 
-/** Resumes after a restart by a mark of the present term and of the whole log. Any other mark is out of date. */
+/** A node that restarts goes on sleeping if its mark has the current term and the log's last index. Any other mark is stale. */
 export function resumeAsleep(state: State, mark: SleepMark, now: number): void {
   if (mark.term !== state.currentTerm || mark.index !== state.lastIndex) return;
   state.sleep = mark;
@@ -138,8 +139,8 @@ export function resumeAsleep(state: State, mark: SleepMark, now: number): void {
 }
 
 /**
- * A leader restarts the time limits of all present peers, because it heard none while it slept. A follower waits for its
- * leader.
+ * Wakes this node. A leader heard no peer while it slept, so it restarts the time limits of all present peers. A follower
+ * restarts its election timer.
  */
 export function wake(state: State, now: number): void {
   if (state.sleep === null) return;
@@ -158,9 +159,7 @@ export function wake(state: State, now: number): void {
   }
 }
 
-/**
- * Whether a message shows that another node is awake, so that this one must wake too. Late messages and answers don't.
- */
+/** Whether a message shows that another node is awake, so that this one must wake too. Late messages and answers don't. */
 export function disturbs(mark: SleepMark, message: Message): boolean {
   // A node that gives its pre-vote for a later term has not entered that term.
   if (message.type === "PreVoteResponse" && message.granted) return false;
@@ -173,7 +172,7 @@ export function disturbs(mark: SleepMark, message: Message): boolean {
     case "TimeoutNow":
       return true;
     case "InstallSnapshot":
-      // A late message had put this node to sleep: it lacks what its leader has.
+      // A late message put this node to sleep, although it lacks entries.
       return message.lastIndex > mark.index;
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":

@@ -27,9 +27,10 @@ export function pauseSnapshot(progress: Progress): void {
 }
 
 /**
- * The peer reports its commit index. `isGap`: it refused a segment because the one before is missing. All segments behind a
- * gap report it, so they are sent again once: an answer to each report would multiply them. Without progress for `patienceMs`
- * they count as lost. A peer that has less than before was restarted, or its answer is late: time will tell.
+ * The peer reports its commit index, `told`. `isGap`: it refused a segment because an earlier one is missing. Every segment
+ * behind a gap reports it, but they are sent again only once: otherwise they would multiply. Segments also count as lost
+ * after `patienceMs` without progress. A lower index than before means a restart or a late answer, and that wait settles
+ * which.
  */
 export function toldOfSnapshot(
   progress: Progress,
@@ -75,8 +76,8 @@ export function sendSegment(state: State, to: NodeId, progress: Progress, countM
 }
 
 /**
- * A segment of a snapshot of the present term's leader (paper §7). It is accepted only if it continues the committed
- * entries here. The leader has the same entries, so older parts never need to be compared.
+ * Handles a segment from the leader of the current term (paper §7). It is installed only if it continues this node's
+ * committed entries. The leader has the same committed entries, so they need not be compared.
  */
 export function onInstallSnapshot(state: State, message: InstallSnapshot): void {
   const { prevIndex, lastIndex } = message;
@@ -89,7 +90,7 @@ export function onInstallSnapshot(state: State, message: InstallSnapshot): void 
 }
 
 /**
- * All of the segment is committed. A log that has the segment's last entry has all of it, and keeps what follows. Any
+ * The whole segment is committed. A log that has the segment's last entry has the rest too, and keeps what follows. Any
  * other log is replaced from the commit index on, in one write.
  */
 function install(state: State, message: InstallSnapshot): void {
@@ -114,10 +115,7 @@ function install(state: State, message: InstallSnapshot): void {
   state.lastTerm = term;
 }
 
-/**
- * Compacts the log up to `index`, which is committed: these entries are not replicated any more (paper §7). Never goes
- * back.
- */
+/** Compacts the log up to `index`, which is committed (paper §7). Never goes back. */
 export function compact(state: State, index: Index): void {
   if (index <= state.snapshot.index) return;
   const term = termAt(state, index);

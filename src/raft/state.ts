@@ -16,31 +16,89 @@ import {
   toIndex,
 } from "./types.ts";
 
-/** The role of a node. All else about it is in `State`. */
+/** The whole state of consensus, in one place. */
+export interface State {
+  readonly id: NodeId;
+  readonly options: Options;
+  readonly log: LogReader;
+  /** Uniform in [0, 1). */
+  readonly random: () => number;
+  /** The configuration that precedes the log, and its index: 0 at a bootstrap. */
+  readonly base: PlacedConfiguration;
+
+  currentTerm: Term;
+  votedFor: NodeId | null;
+  lastIndex: Index;
+  lastTerm: Term;
+  commitIndex: Index;
+  /** The configuration in force: the newest in the log, committed or not (paper §6). */
+  configuration: Configuration;
+  /** The index of its entry. */
+  configurationIndex: Index;
+  snapshot: SnapshotMark;
+
+  role: Role;
+  /** The leader of `currentTerm`, if known. */
+  leader: NodeId | null;
+  /** When that leader was last heard, ms. */
+  leaderHeardAt: number;
+  /** Since when this node could have heard a leader: since it started or woke, ms. */
+  listensSince: number;
+  /** When to campaign unless a leader is heard before, ms. */
+  electionDeadline: number;
+  /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
+  isRemoved: boolean;
+  /** Set while this node is asleep: nothing is due, and it sends nothing by itself. A leader still probes absent peers. */
+  sleep: SleepMark | null;
+  /** Readers wait here for commits. Set by the host. */
+  hasReaders: boolean;
+  /** The size of the storage here, bytes. Set by the host. */
+  storageBytes: number;
+
+  effects: Effects;
+  /** Receives the events of the trace; null: it is off. */
+  readonly trace: RaftTrace | null;
+}
+
+/** The effects of the current input, until `ready` takes them. */
+export interface Effects {
+  hardStateChanged: boolean;
+  sleepChanged: boolean;
+  truncateFrom: Index | null;
+  snapshot: SnapshotWrite | null;
+  append: Entry[];
+  messages: Message[];
+  reads: ConfirmedRead[];
+}
+
+/** The role of a node, with the state that only this role has. */
 export type Role =
   | { readonly name: "follower" }
   | { readonly name: "pre-candidate"; readonly votes: Map<NodeId, boolean> }
   | { readonly name: "candidate"; readonly votes: Map<NodeId, boolean> }
   | Leader;
 
-/** State of a leader, gone when it does not lead any more. */
 export interface Leader {
   readonly name: "leader";
-  /** The no-op that opened the term, or a later entry of it that is committed. Only entries from here on are committed by counting (paper §5.4.2). */
+  /**
+   * The no-op that opened the term, or a later committed entry of the term. Only entries from here on are committed by
+   * counting (paper §5.4.2).
+   */
   readonly termStart: Index;
-  /** Its own log is durable up to this index. */
+  /** The leader's own log is durable up to this index. */
   durableIndex: Index;
-  /** All members but itself. A leaving member stays until its removal is committed. */
+  /** All other members. A leaving member stays until its removal is committed. */
   readonly peers: Map<NodeId, Progress>;
   /** The catch-up rounds of each learner. */
   catchUps: ReadonlyMap<NodeId, CatchUp>;
   readonly reads: PendingReads;
   readonly proposals: Proposals;
   transfer: Transfer | null;
-  /** When there was last work, ms; and whether it came so soon after the work before it that more is expected. */
+  /** The time of the last work, ms. */
   workedAt: number;
+  /** The last work followed the work before it so quickly that more is likely. */
   isBusy: boolean;
-  /** The read round in which the cluster falls asleep; null while it works. */
+  /** The read round in which the cluster falls asleep. Null: it is not falling asleep. */
   sleepRound: number | null;
 }
 
@@ -57,21 +115,22 @@ export interface CatchUp {
 /** A leader is handing over (thesis §3.10). It takes no proposals meanwhile, so that the target can catch up. */
 export interface Transfer {
   readonly to: NodeId;
-  /** When it gives up and continues to lead, ms. */
+  /** When the leader gives up the transfer and continues to lead, ms. */
   readonly deadline: number;
   /** The target holds the whole log, and was told to campaign. */
   isTold: boolean;
 }
 
 /**
- * Linearizable reads without writes (ReadIndex, thesis §6.4): a read is true once a read quorum has answered an
+ * Linearizable reads without writes (ReadIndex, thesis §6.4). A read is confirmed once a read quorum has answered an
  * AppendEntries sent after the read came in, and the leader has committed an entry of its own term.
  *
- * The thesis needs only a majority. Here one answer may come from an old life of a node, whose new life has voted in a later
- * term (decision 21). An old life can't write. So a read is also true once an entry is committed that was appended after it.
+ * The thesis needs only a majority. Here one answer may come from an old instance of a node, whose new instance has voted in
+ * a later term (decision 21). An old instance can't write. So a read is also confirmed once an entry is committed that was
+ * appended after it.
  *
- * A round is one such question to all peers. While a round is under way, new reads wait for the next one and share it.
- * So there is one round at a time, however many reads there are.
+ * A round is one such question to all peers. While a round is under way, new reads wait for the next one and share it. So
+ * there is one round at a time, however many reads there are.
  */
 export interface PendingReads {
   /** The latest round that was sent. Never reused within a term, even if the leader restarts and resumes. */
@@ -88,7 +147,7 @@ export interface PendingRead {
   readonly context: number;
   readonly round: number;
   readonly index: Index;
-  /** The peer that asks, if it followed this leader when it did. Null: no such peer. */
+  /** The peer that asked, if it was in this leader's term. Otherwise null. */
   readonly follower: NodeId | null;
   /** The end of the log when the read began. */
   readonly lastIndex: Index;
@@ -96,7 +155,7 @@ export interface PendingRead {
   majorityAt: number | null;
 }
 
-/** A peer that asks for a read, and its term when it did. */
+/** A peer that asks for a read, and its term at that moment. */
 export interface Asker {
   readonly id: NodeId;
   readonly term: Term;
@@ -106,61 +165,6 @@ export interface Asker {
 export interface PlacedConfiguration {
   readonly configuration: Configuration;
   readonly index: Index;
-}
-
-/** The whole state of consensus, in one place. */
-export interface State {
-  readonly id: NodeId;
-  readonly options: Options;
-  readonly log: LogReader;
-  /** Uniform in [0, 1). */
-  readonly random: () => number;
-  /** The configuration that precedes the log, and its index: 0 at a bootstrap. */
-  readonly base: PlacedConfiguration;
-
-  currentTerm: Term;
-  votedFor: NodeId | null;
-  lastIndex: Index;
-  lastTerm: Term;
-  commitIndex: Index;
-  /** In force: the newest of the log, committed or not (paper §6). */
-  configuration: Configuration;
-  /** The index of its entry. */
-  configurationIndex: Index;
-  snapshot: SnapshotMark;
-
-  role: Role;
-  /** The leader of `currentTerm`, if known. */
-  leader: NodeId | null;
-  /** When that leader was last heard, ms. */
-  leaderHeardAt: number;
-  /** Since when this node could have heard a leader: since it started or woke, ms. */
-  listensSince: number;
-  /** When to campaign unless a leader is heard before, ms. */
-  electionDeadline: number;
-  /** This node knows that it was removed. It takes no part any more: it hears, asks and serves no other node. */
-  isRemoved: boolean;
-  /** Set while this node sleeps: nothing is due, and it sends nothing by itself. A leader still probes absent peers. */
-  sleep: SleepMark | null;
-  /** Readers wait here for commits. Set by the host. */
-  hasReaders: boolean;
-  /** The size of the storage here, bytes. Set by the host. */
-  storageBytes: number;
-
-  effects: Effects;
-  /** Receives the events of the trace; null: it is off. */
-  readonly trace: RaftTrace | null;
-}
-
-/** The effects of the present input, until `ready` takes them. */
-export interface Effects {
-  hardStateChanged: boolean;
-  sleepChanged: boolean;
-  truncateFrom: Index | null;
-  snapshot: SnapshotWrite | null;
-  append: Entry[];
-  messages: Message[];
-  reads: ConfirmedRead[];
 }
 
 /**
@@ -197,12 +201,12 @@ export function adoptConfiguration(state: State, upTo: Index): void {
   state.configurationIndex = index;
 }
 
-/** The configuration that was in force before the present one. */
+/** The configuration that was in force before the current one. */
 export function configurationBefore(state: State): Configuration {
   return configurationAt(state, toIndex(state.configurationIndex - 1)).configuration;
 }
 
-/** The newest configuration that is certainly committed: of two neighbours in a log, the first is. */
+/** The newest configuration that is certainly committed. A leader appends one only after the one before is committed. */
 export function committedConfiguration(state: State): Configuration {
   return state.configurationIndex <= state.commitIndex ? state.configuration : configurationBefore(state);
 }
@@ -229,7 +233,7 @@ export function append(state: State, entries: readonly Entry[]): void {
   }
 }
 
-/** Brings into force the configuration of an entry that comes into the log, if it is one. */
+/** If a new entry of the log is a configuration, brings it into force. */
 export function adoptFrom(state: State, { kind, index, data }: Entry): void {
   if (kind !== "configuration" || index <= state.base.index) return;
   state.configuration = decodeConfiguration(data);
@@ -243,7 +247,6 @@ export function resetElectionDeadline(state: State, now: number): void {
   state.electionDeadline = now + electionTimeoutMs * (1 + (rank + state.random()) / ranks);
 }
 
-/** Enters a term, with a vote or without. */
 export function enterTerm(state: State, term: Term, votedFor: NodeId | null, why: TermReason): void {
   invariant(term > state.currentTerm, "a term never goes back");
   state.trace?.({ kind: "term", from: state.currentTerm, to: term, why });
@@ -259,7 +262,6 @@ export function voteFor(state: State, candidate: NodeId): void {
   state.effects.hardStateChanged = true;
 }
 
-/** Takes another role. */
 export function takeRole(state: State, role: Role, why: RoleReason): void {
   const { role: before, currentTerm: term } = state;
   if (before.name !== role.name) state.trace?.({ kind: "role", from: before.name, to: role.name, term, why });

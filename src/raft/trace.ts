@@ -6,12 +6,12 @@ export type VoteRefusal =
   | "older-term"
   /** A leader was heard within an election timeout. */
   | "live-leader"
-  /** The vote of this term is given. */
+  /** This node has voted for another candidate in this term. */
   | "voted-for-another"
   /** This term has a leader. */
   | "has-leader"
   | "older-log"
-  /** It is not a member, as far as this node knows. */
+  /** The candidate is not a member, as far as this node knows. */
   | "no-member";
 
 /** Why a node enters a term. */
@@ -41,7 +41,7 @@ export type RaftEvent =
       /** The term of the question. */
       readonly term: Term;
       readonly isPreVote: boolean;
-      /** Null: it was given. */
+      /** Null: the vote was granted. */
       readonly refusedFor: VoteRefusal | null;
     }
   | { readonly kind: "term"; readonly from: Term; readonly to: Term; readonly why: TermReason }

@@ -29,16 +29,16 @@ export interface Entry {
   readonly checksum: number;
 }
 
-/** State that a node must never forget (paper figure 2, "persistent state"). Written as one. */
+/** State that a node must never forget (paper figure 2, "persistent state"). Its fields are written together. */
 export interface HardState {
   readonly currentTerm: Term;
   readonly votedFor: NodeId | null;
-  /** Set once the node knows that it was removed, and for good. */
+  /** Set permanently once the node knows that it was removed. */
   readonly isRemoved?: true;
 }
 
 /**
- * How far a log is compacted. All up to `index` is committed and is not replicated as entries any more. Dead rows among
+ * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries. Dead rows among
  * them are removed, and the others are the snapshot.
  */
 export interface SnapshotMark {
@@ -47,8 +47,8 @@ export interface SnapshotMark {
   /** The term of that entry. */
   readonly term: Term;
   /**
-   * The end of the sender's snapshot, of which maybe only a part has arrived. Rows that were dead there are missing
-   * already, so nothing may be read here before this much is committed.
+   * The end of the sender's snapshot, which may have arrived only in part. Rows that were dead at the sender are missing
+   * here. So nothing may be read before this index is committed.
    */
   readonly readableIndex: Index;
 }
@@ -57,8 +57,9 @@ export interface SnapshotMark {
 export const noSnapshot: SnapshotMark = { index: toIndex(0), term: 0, readableIndex: toIndex(0) };
 
 /**
- * Written when a node falls asleep. It is on disk exactly while the node sleeps, and is cleared there before an awake
- * node sends anything. So a leader that finds its own mark knows that it has sent nothing new since, and resumes its term.
+ * The mark that a node writes when it falls asleep. It is in force on disk exactly while the node sleeps: a node that wakes
+ * clears or voids it before it sends anything. So a leader that finds its own mark has sent nothing new since, and resumes
+ * its term.
  */
 export interface SleepMark {
   readonly term: Term;
@@ -72,11 +73,11 @@ export interface SleepMark {
 }
 
 export interface Options {
-  /** The shortest election timeout, ms; the one used is drawn from [1, 2) times this. */
+  /** The shortest election timeout, ms. Each actual timeout is drawn from [1, 2) times this. */
   readonly electionTimeoutMs: number;
   /**
-   * The range is cut into `ranks` equal parts. Nodes of rank 0 draw from the first part, those of rank 1 from the
-   * second: the lower its rank, the sooner a node campaigns. Only timing depends on it.
+   * That range is cut into `ranks` equal parts, and a node draws from part `rank`: the lower its rank, the sooner it
+   * campaigns. Only timing depends on it.
    */
   readonly rank: number;
   readonly ranks: number;
@@ -85,15 +86,15 @@ export interface Options {
   /** Whether a leader that hears from no majority for an election timeout steps down (thesis §6.2). */
   readonly checkQuorum: boolean;
   /**
-   * A leader waits this long for more work before it lets its cluster fall asleep, ms; 0 for ever. It does not wait after
-   * work that came alone: later than this after the work before.
+   * How long a busy leader waits for more work before its cluster falls asleep, ms. 0: it never sleeps. A leader is busy if
+   * its last two pieces of work were at most this far apart.
    */
   readonly sleepAfterMs: number;
-  /** Unanswered AppendEntries with entries that one peer may have. */
+  /** The most unanswered AppendEntries with entries, or segments, for one peer. */
   readonly inflightMax: number;
-  /** Bytes of entries in one AppendEntries; one entry always fits. */
+  /** The most bytes of entries in one message. One entry always fits. */
   readonly appendBytesMax: number;
-  /** Bytes of entries that are proposed and not yet committed. More proposals are refused. */
+  /** The most bytes of entries that are proposed and not yet committed. Further proposals are refused. */
   readonly uncommittedBytesMax: number;
 }
 
@@ -102,19 +103,17 @@ export interface LogReader {
   /** The term of the entry at `index`, 0 at index 0. Null if there is no such entry, or none any more. */
   term(index: Index): Term | null;
   /**
-   * Entries from `from` to `to`, both included, cut after `bytesMax` bytes of data but never before one entry. Null: they can't be
-   * read now.
+   * Entries from `from` to `to`, both included, cut after `bytesMax` bytes of data but never before one entry. Null: they
+   * can't be read now.
    */
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | null;
-  /** As `entries`, but compaction may have left gaps. At most `countMax` entries. */
+  /** Like `entries`, but compaction may have left gaps. At most `countMax` entries. */
   rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] | null;
   /** The newest configuration entry at or before `upTo`; null if there is none. */
   configuration(upTo: Index): Entry | null;
 }
 
-/**
- * A broken invariant: an error in the program, never in the world. The node must stop and start again from its disk.
- */
+/** A broken invariant: an error in the program, never in the world. The node must stop and restart from its disk. */
 export class InvariantError extends Error {
   constructor(message: string) {
     super(message);

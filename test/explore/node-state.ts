@@ -126,7 +126,7 @@ function sync(node: NodeState): Applied {
   return { node: after, out: both(node.held, out) };
 }
 
-function run(node: NodeState, now: number, act: (raft: Raft) => void, mayRest = false): Applied {
+function run(node: NodeState, now: number, act: (raft: Raft) => void, maySleep = false): Applied {
   let image = node.written;
   let { isWriting } = node;
   // What is sent after an unfinished write waits for it.
@@ -144,7 +144,7 @@ function run(node: NodeState, now: number, act: (raft: Raft) => void, mayRest = 
   };
   act(raft);
   take();
-  raft.replicate(now, mayRest);
+  raft.replicate(now, maySleep);
   take();
   const after = { core: coreOf(raft, now), written: image, durable: node.durable, isWriting };
   if (!isWriting) return { node: { ...after, held: nothing }, out };

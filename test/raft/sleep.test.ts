@@ -294,7 +294,7 @@ describe("a sleeping cluster wakes", () => {
     expect(cluster.nodes.map(({ state }) => state.commitIndex)).toEqual([3, 3, 3]);
   });
 
-  test("for lone work with two messages to each follower: the one that tells of the commit lays it to rest", () => {
+  test("for lone work with two messages to each follower: the one that tells of the commit puts it to sleep", () => {
     const cluster = asleep();
     cluster.pass(100_000);
     const sent = cluster.sent.length;
