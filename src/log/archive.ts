@@ -7,13 +7,13 @@ import { type ArchiveEntry, type ArchiveRule, type LogId, toSeq, type Volume } f
 import { type BatchMark, firstNeeded, type Life, type LogView, presentLife } from "./view.ts";
 
 /**
- * The batches of a log's next volume: the oldest ones of `volumeBytes`, or a little less, once the log's rule, or else that of the
- * cluster, allows it for all of them. Null: there are not enough. The newest batch always stays.
+ * The batches of a log's next volume: the oldest `volumeBytes`, or a little less, once the archive rule allows it for all of
+ * them. The log's own rule goes before `byDefault`. Null: there are not enough. The newest batch always stays.
  */
 export function nextVolume(subject: Subject, byDefault: ArchiveRule, volumeBytes: number): Span | null {
   const { life, tail, view, now } = subject;
   const { id: log, state } = life;
-  // A log with a gap is being brought back. Its forks may still need records before the gap, and a volume can't span one.
+  // A log with a gap is being restored. Its forks may still need records before the gap, and a volume can't span one.
   if ((state.restored?.denseFrom ?? 0) > state.earliest) return null;
   // Most logs are small.
   if (tail.bytes - state.trimmedBytes < volumeBytes) return null;
@@ -30,15 +30,18 @@ export function nextVolume(subject: Subject, byDefault: ArchiveRule, volumeBytes
   return next !== null && isFull(next) ? { ...span, until } : null;
 }
 
-/** Where the next volume of a log begins: with its first batch that can be read, also through forks, and is in none. Never goes back. */
+/**
+ * Where a log's next volume begins: at the first batch that is in no volume and can still be read, also through forks. Never
+ * goes back.
+ */
 function nextToArchive({ id, state }: Life, view: LogView): number {
   const first = Math.max(state.archived, firstNeeded(id, view));
   return view.batchAt(id, first)?.start ?? first;
 }
 
 /**
- * The entry by which a volume becomes a part of its log. Null if the log is over, or if the volume does not continue those that the
- * log has: then it must not be used. `view` has all entries of the leader.
+ * The entry that makes a volume a part of its log. Null: the log is over, or the volume does not continue the log's other
+ * volumes. Then it must not be used. `view` has all entries of the leader.
  */
 export function archival(log: LogId, volume: Volume, view: LogView, now: number): ArchiveEntry | null {
   const life = presentLife(log, view);
@@ -47,20 +50,20 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
   if (isExpired(life.state, subject.tail, now)) return null;
   if (nextToArchive(life, view) !== volume.from) return null;
   const state = { ...life.state, archived: volume.until };
-  // This is no use of the log, so its time to live continues.
+  // Archiving does not count as a use of the log, so its time to live keeps running.
   const { timestamp } = subject.tail;
   return { kind: "archive", name: life.name, state, volume, ...entryBase(subject), timestamp };
 }
 
 /**
- * Whether an object of the archive is needed by no committed entry, and never will be. `view` is as of a committed entry. This stays
- * true whatever is committed later, so even a node that was deposed may remove such an object:
+ * Whether no committed entry needs an object of the archive, and none ever will. `view` is as of a committed entry. The
+ * answer stays true whatever is committed later, so even a deposed leader may remove such an object:
  * - A record that no reader can ask for will never be asked for again.
- * - A volume's entry is of the term of its name, and no older term can commit after the entry at `index`.
+ * - A volume's entry has the term in its name, and no older term can commit after the entry at `index`.
  * - No volume begins before the next one.
  *
- * An object of a newer term is left alone: its entry may still come. Or this cluster was given up by a forced recovery, and it
- * belongs to the survivor, whose terms are all newer. `known` as in `firstNeeded`.
+ * An object of a newer term is left alone: its entry may still come. Or a forced recovery gave this cluster up, and the
+ * object belongs to the survivor, whose terms are all newer. For `known`, see `firstNeeded`.
  */
 export function isObsolete(
   name: string,
@@ -79,8 +82,8 @@ export function isObsolete(
   return named.term < term || life === null || from < nextToArchive(life, view);
 }
 
-/** What the name of a volume's object tells. */
-export interface VolumeName extends Pick<Volume, "term" | "from" | "until"> {
+/** The fields in the name of a volume's object. */
+interface VolumeName extends Pick<Volume, "term" | "from" | "until"> {
   readonly log: LogId;
 }
 
@@ -89,20 +92,20 @@ const digits = 16;
 
 const padded = (value: number): string => String(value).padStart(digits, "0");
 
-/** What the names of the volumes in a slot begin with. Names sort by slot, so a range of slots is a range of names. */
+/** The prefix of the names of a slot's volumes. Names sort by slot, so a range of slots is a range of names. */
 export const folderOfSlot = (slot: number): string => `${slot.toString(16).padStart(4, "0")}/`;
 
-/** What the names of a log's volumes begin with. */
+/** The prefix of the names of a log's volumes. */
 export const folderOf = (slot: number, log: LogId): string => `${folderOfSlot(slot)}${padded(log)}/`;
 
-/** The name of a volume's object. Another volume, another term and other contents have another name. */
+/** The name of a volume's object. It changes with the records, the term and the contents. */
 export function nameOf(log: LogId, { slot, term, from, until, parts }: Volume): string {
   const numbers = new Float64Array(parts.flatMap(({ length, checksum }) => [length, checksum]));
   const contents = crc32c.buf(new Uint8Array(numbers.buffer)) >>> 0;
   return `${folderOf(slot, log)}${padded(from)}-${padded(until)}-${term}-${contents.toString(16)}`;
 }
 
-/** What `nameOf` put into a name after its slot; null for any other. */
+/** Reads a name that `nameOf` made. Null for any other name. */
 export function parseName(name: string): VolumeName | null {
   const found = /^[0-9a-f]{4}\/(\d{16})\/(\d{16})-(\d{16})-(\d+)-[0-9a-f]+$/.exec(name);
   if (found === null) return null;

@@ -1,6 +1,6 @@
 const utf8 = new TextEncoder();
 
-/** Fewer bytes are copied faster one by one than by a call. */
+/** Up to this many bytes, a loop copies faster than a call. */
 const loopBytesMax = 32;
 
 const base64Digits = utf8.encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
@@ -41,7 +41,7 @@ export class ByteWriter {
     this.bytes(utf8.encode(text));
   }
 
-  /** Writes bytes in base64 (RFC 4648 §4). A string of them, made character by character, would take 30 times the memory. */
+  /** Writes bytes in base64 (RFC 4648 §4). A string, built character by character, would take 30 times the memory. */
   base64(source: Uint8Array): void {
     const rest = source.length % 3;
     let at = this.#take(Math.ceil(source.length / 3) * 4);
@@ -55,7 +55,7 @@ export class ByteWriter {
     if (rest > 0) this.#bytes.fill(padding, at - 3 + rest, at);
   }
 
-  /** A decimal number, 0 or more. */
+  /** Writes a number, 0 or more, in decimal digits. */
   decimal(value: number): void {
     let digits = 1;
     for (let bound = 10; value >= bound; bound *= 10) digits += 1;
@@ -68,12 +68,12 @@ export class ByteWriter {
     }
   }
 
-  /** All that was written. Nothing may follow. */
+  /** Returns the written bytes. Nothing may be written afterwards. */
   finish(): Uint8Array<ArrayBuffer> {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** The place of the next `size` bytes. */
+  /** Reserves the next `size` bytes, and returns where they begin. */
   #take(size: number): number {
     const at = this.#length;
     this.#length += size;

@@ -115,7 +115,7 @@ function appended(
 }
 
 /** Whether a producer's batch is the next one, already in the log, or out of order. */
-export type ProducerVerdict =
+type ProducerVerdict =
   | { readonly kind: "next" }
   /** `lastSeq` is the producer's newest batch of this epoch. */
   | { readonly kind: "duplicate"; readonly batch: ProducerBatch; readonly lastSeq: number }
@@ -151,63 +151,6 @@ const sealing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple |
 
 const refused = (refusal: Refusal): ProducerVerdict => ({ kind: "refused", refusal });
 
-/** A reader gets whole batches, so a joint one stays small. Bytes. */
-const jointBytesMax = 65_536;
-
-/** The options that keep an append apart. A new option is one of them unless it is left out here. */
-const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
-  (key) => key !== "contentType",
-);
-
-/** Whether an append can share an entry with others: it has no producer and no condition but its media type. */
-export const canJoin = (command: AppendCommand): boolean =>
-  conditions.every((key) => command[key] === plainAppend[key]);
-
-/** Anything that carries an append command. */
-interface OfAppend {
-  readonly command: AppendCommand;
-}
-
-/** Appends that share an entry, in their order. */
-export type Joint<T extends OfAppend> = readonly [T, ...T[]];
-
-/** Divides appends that can join, so that each part fits into one entry. Within a log they keep their order. */
-export function jointsOf<T extends OfAppend>(appends: readonly T[]): readonly Joint<T>[] {
-  const joints: [T, ...T[]][] = [];
-  const newest = new Map<string, { readonly joint: T[]; count: number; bytes: number }>();
-  for (const append of appends) {
-    const { name, contentType, count, records } = append.command;
-    const open = newest.get(name);
-    const isOfType = open?.joint[0]?.command.contentType === contentType;
-    const [countSum, bytesSum] = [(open?.count ?? 0) + count, (open?.bytes ?? 0) + records.length];
-    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= jointBytesMax) {
-      open.joint.push(append);
-      open.count = countSum;
-      open.bytes = bytesSum;
-    } else {
-      const joint: [T] = [append];
-      joints.push(joint);
-      newest.set(name, { joint, count, bytes: records.length });
-    }
-  }
-  return joints;
-}
-
-/** One append with all of their records. */
-export function joined(joint: Joint<OfAppend>): AppendCommand {
-  const [{ command }] = joint;
-  if (joint.length === 1) return command;
-  return { ...command, ...joinBatches(joint.map((append) => append.command.records)) };
-}
-
-/** The outcome for the append whose `count` records begin at `offset` of the joint one. */
-export function partOf(outcome: Outcome, offset: number, count: number): Outcome {
-  if (outcome.kind !== "appended") return outcome;
-  const start = toSeq(outcome.start + offset);
-  const end = toSeq(start + count);
-  return { ...outcome, start, end, tail: end };
-}
-
 export function decideTrim({ before }: TrimCommand, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
@@ -226,7 +169,7 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
   const isRetry = verdict.kind === "duplicate" || refusal?.reason === "batch-trimmed";
   if (refusal !== null && !isRetry) return refuse(refusal);
   if (closed) return refuse({ reason: "log-closed", tail: tail.seq });
-  // The tuple is that of an append, which did not seal the log.
+  // The tuple belongs to an append that did not seal the log.
   if (isRetry) return retry(subject);
   const state = { closed: true, closedBy: producer };
   return propose({ ...alteration(subject, state), producer }, () => altered(subject, state));
@@ -258,4 +201,61 @@ const unchanged = (subject: Subject): Decision => answer(altered(subject, {}));
 
 function altered({ life, tail }: Subject, change: Partial<LogState>): Altered {
   return { kind: "altered", tail: tail.seq, state: { ...life.state, ...change }, duplicate: false };
+}
+
+/** The most bytes of a joint append. It stays small, because a reader gets whole batches. */
+const jointBytesMax = 65_536;
+
+/** The options that keep an append from joining others. A new option is one of them unless it is excluded here. */
+const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
+  (key) => key !== "contentType",
+);
+
+/** Whether an append can share an entry with others: it has no producer and no condition but its media type. */
+export const canJoin = (command: AppendCommand): boolean =>
+  conditions.every((key) => command[key] === plainAppend[key]);
+
+/** Anything that carries an append command. */
+interface OfAppend {
+  readonly command: AppendCommand;
+}
+
+/** Appends that share an entry, in their order. */
+type Joint<T extends OfAppend> = readonly [T, ...T[]];
+
+/** Divides appends that can join into joints, each of which fits into one entry. Within a log they keep their order. */
+export function jointsOf<T extends OfAppend>(appends: readonly T[]): readonly Joint<T>[] {
+  const joints: [T, ...T[]][] = [];
+  const newest = new Map<string, { readonly joint: T[]; count: number; bytes: number }>();
+  for (const append of appends) {
+    const { name, contentType, count, records } = append.command;
+    const open = newest.get(name);
+    const isOfType = open?.joint[0]?.command.contentType === contentType;
+    const [countSum, bytesSum] = [(open?.count ?? 0) + count, (open?.bytes ?? 0) + records.length];
+    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= jointBytesMax) {
+      open.joint.push(append);
+      open.count = countSum;
+      open.bytes = bytesSum;
+    } else {
+      const joint: [T] = [append];
+      joints.push(joint);
+      newest.set(name, { joint, count, bytes: records.length });
+    }
+  }
+  return joints;
+}
+
+/** One append with the records of the whole joint. */
+export function joined(joint: Joint<OfAppend>): AppendCommand {
+  const [{ command }] = joint;
+  if (joint.length === 1) return command;
+  return { ...command, ...joinBatches(joint.map((append) => append.command.records)) };
+}
+
+/** The outcome for the append whose `count` records begin at `offset` in its joint. */
+export function partOf(outcome: Outcome, offset: number, count: number): Outcome {
+  if (outcome.kind !== "appended") return outcome;
+  const start = toSeq(outcome.start + offset);
+  const end = toSeq(start + count);
+  return { ...outcome, start, end, tail: end };
 }

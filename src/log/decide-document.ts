@@ -1,8 +1,7 @@
 import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
 import { consumerIn, consumerKey, encodeConsumer, isInForce } from "./documents.ts";
 import type { Consumer, Lease, Refusal } from "./outcome.ts";
-import type { ConsumerCommand, DocumentCommand, DocumentEntry } from "./types.ts";
-import { toSeq } from "./types.ts";
+import { type ConsumerCommand, type DocumentCommand, type DocumentEntry, toSeq } from "./types.ts";
 import type { Life, LogView } from "./view.ts";
 
 export function decideDocument(command: DocumentCommand, subject: Subject): Decision {
@@ -42,8 +41,8 @@ export function decideConsumer(command: ConsumerCommand, subject: Subject): Deci
 }
 
 /**
- * When the consumer changed last in a way that a late command must not undo, ms since the epoch; 0: it may do what it asks for. A version
- * says more than a time. A lease may be released at any time, and its holder may always prolong it, and go forward.
+ * When the consumer last changed in a way that a late command must not undo, ms since the epoch. 0: lateness does not
+ * matter. That is so if the command names a version, releases a lease, or comes from the holder and does not move backwards.
  */
 export function consumerChangedAt(
   { consumer: name, expectedVersion, holder, position, leaseMs }: ConsumerCommand,

@@ -19,10 +19,10 @@ import {
   type BatchStep,
   type BeginStep,
   type ConsumerStep,
-  type CreateEntry,
   type FinishStep,
   type LogEntry,
   type LogState,
+  type ProducerTuple,
   type RestoreCommand,
   type Seq,
   type SkipStep,
@@ -30,7 +30,7 @@ import {
 } from "./types.ts";
 import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
 
-/** Decides a step of a log that comes from a file. No other log of its name is touched. */
+/** Decides a step of a restore. It touches no other life of the same name. */
 export function decideRestore({ name, from, step }: RestoreCommand, view: LogView, now: number): Decision {
   const life = view.life(name);
   const isOurs = life?.state.restored?.from === from;
@@ -40,7 +40,7 @@ export function decideRestore({ name, from, step }: RestoreCommand, view: LogVie
     return step.kind === "begin" ? begin(name, from, step, view, now) : refuse({ reason: "log-not-found" });
   const tail = view.tail(life.id);
   if (step.kind === "begin" || !isIncomplete(life)) return progress(tail.seq, !isIncomplete(life));
-  // Times are those of the records, so that later ones can keep theirs.
+  // The entries get the times of the records, so that later records can keep theirs.
   const subject = { life, tail, view, now: tail.timestamp };
   switch (step.kind) {
     case "batch":
@@ -77,15 +77,7 @@ function begin(name: string, from: string, step: BeginStep, view: LogView, now: 
   };
   const state = step.fork === null ? own : forked(own, step.fork, from, view);
   if ("reason" in state) return refuse(state);
-  const entry: CreateEntry = {
-    kind: "create",
-    name,
-    start,
-    bytes: 0,
-    timestamp: createdAt,
-    state,
-    batch: null,
-  };
+  const entry = { kind: "create", name, start, bytes: 0, timestamp: createdAt, state, batch: null } as const;
   return proposed(entry, start);
 }
 
@@ -141,18 +133,14 @@ function gap(to: Seq, { life, tail }: Subject): Partial<LogState> {
   return { trimmedBytes: tail.bytes, restored: restored && { ...restored, denseFrom: to } };
 }
 
-/** The log does not end where the step goes on. */
+/** The refusal for a step that does not continue where the log ends. */
 function elsewhere(expectedSeq: Seq, { life, tail }: Subject): Refusal {
   const { fencingToken } = life.state;
   return { reason: "sequence-mismatch", expectedSeq, tail: tail.seq, fencingToken };
 }
 
-interface Place {
-  readonly epoch: number;
-  readonly seq: number;
-}
-
-const isAfter = (a: Place, b: Place): boolean => a.epoch > b.epoch || (a.epoch === b.epoch && a.seq > b.seq);
+const isAfter = (a: Omit<ProducerTuple, "id">, b: Omit<ProducerTuple, "id">): boolean =>
+  a.epoch > b.epoch || (a.epoch === b.epoch && a.seq > b.seq);
 
 function skip({ to }: SkipStep, subject: Subject): Decision {
   const { seq: tail } = subject.tail;

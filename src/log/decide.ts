@@ -32,12 +32,11 @@ import {
 import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
 
 /**
- * Decides `command` by the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since
- * the epoch. `beganAt` is when the client's request began, at the latest, on the same clock.
+ * Decides `command` by the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since the
+ * epoch. `beganAt` is when the client's request began, at the latest, on the same clock.
  *
- * A command that comes late changes nothing if something newer has happened since it began: its client may have sent it again,
- * and may have had the answer long ago. What it asked for may then have been changed by others. A log may even have been
- * deleted, and another one may have its name.
+ * A late command changes nothing if something newer has happened since it began. Its client may have sent it again and had
+ * the answer long ago, and others may have changed the log since. The log may even be deleted, and its name in use again.
  */
 export function decide(command: Command, view: LogView, now: number, beganAt = now): Decision {
   const decision = decideAtOnce(command, view, now);
@@ -45,7 +44,7 @@ export function decide(command: Command, view: LogView, now: number, beganAt = n
   return isLate ? refuse({ reason: "overtaken" }) : decision;
 }
 
-/** Whether the log was changed after `beganAt` in a way that a command which began then can't have been meant for. */
+/** Whether the log changed after `beganAt`, so that the command can't have been meant for the log as it is now. */
 export function isOvertaken(command: Command, view: LogView, now: number, beganAt: number): boolean {
   // Any time is right to delete a log whose time is over. The steps of a restore name the life that they are for.
   if (beganAt >= now || command.kind === "renew") return false;
@@ -54,7 +53,7 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   // The clock of an earlier leader may have been ahead.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
   if (command.kind === "document" && isNewer(view.documentChangedAt(life.id, command.key))) return true;
-  // This log has one life only.
+  // The log of the tenants has only one life.
   if (command.name === TENANTS_LOG && command.kind === "document") return false;
   const { changedAt } = life.state;
   const times = [changedAt.life];
@@ -98,7 +97,7 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
   }
 }
 
-/** The refusal for a log that does not exist any more depends on whether its forks do. */
+/** The refusal for a log that is over. It depends on whether forks still read the log. */
 function absence({ life, view }: Subject): Refusal {
   return isHeld(life.id, view) ? { reason: "log-gone" } : { reason: "log-not-found", deleted: true };
 }
@@ -118,8 +117,8 @@ function decideCreate(command: CreateCommand, view: LogView, now: number): Decis
   const before = newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond);
   const beyond = toSeq(before);
   if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond });
-  // A new life continues where the old ones ended, so that an old position never means a new record. Its time is its own: the clock of
-  // an old one may have been wrong.
+  // A new life continues where the old ones ended, so that an old position never means a new record. It does not
+  // continue their time: an earlier clock may have been wrong.
   return begin(command, { ...plainState(beyond, now), ...command.settings });
 }
 
@@ -184,7 +183,7 @@ function decideFork(
   const settings = inheriting(command.settings, source.state);
   const refusal = forkRefusal(source, tail.seq, Math.min(anchor, at), Math.max(anchor, at));
   if (refusal !== null) return refuse(refusal);
-  // Records from before the source's own had no media type.
+  // Records that the source has inherited may have no media type.
   const { contentType } = command.batch === null ? settings : command.settings;
   if (contentType !== source.state.contentType)
     return refuse({ reason: "content-type-mismatch", contentType: source.state.contentType });

@@ -19,14 +19,14 @@ import type { Life, LogView, Tail } from "./view.ts";
  */
 export type Decision = Proposal | Answered;
 
-/** An entry to replicate. `outcome` gives the outcome once it is committed at an index in a term. */
+/** An entry to replicate. `outcome` is called once the entry is committed. */
 export interface Proposal {
   readonly kind: "propose";
   readonly entry: LogEntry;
   readonly outcome: (index: Index, term: Term) => Outcome;
 }
 
-/** Nothing is to be written. */
+/** A decision that writes nothing. */
 export interface Answered {
   readonly kind: "answer";
   readonly outcome: Outcome;
@@ -54,10 +54,9 @@ export function sizeRefusal(bytes: number): Refusal | null {
   return bytes > ENTRY_BYTES_MAX ? { reason: "batch-too-large", bytes, bytesMax: ENTRY_BYTES_MAX } : null;
 }
 
-/** As `sizeRefusal`, for a batch if there is one. */
 export const batchRefusal = (batch: Batch | null): Refusal | null => sizeRefusal(batch?.records.length ?? 0);
 
-/** A log that exists, its tail, and the leader's clock, ms since the epoch. */
+/** What a decision is about: a log that exists, its tail, and the leader's clock, ms since the epoch. */
 export interface Subject {
   readonly life: Life;
   readonly tail: Tail;
@@ -65,7 +64,7 @@ export interface Subject {
   readonly now: number;
 }
 
-/** The members that all entries of a log have. */
+/** The fields that all entries of a log have. */
 export function entryBase({ life, tail, now }: Subject) {
   return { log: life.id, start: tail.seq, bytes: tail.bytes, timestamp: notBefore(tail, now) };
 }

@@ -4,14 +4,14 @@ import { pack, toList, toNatural, toNullable, toPosition, toText, unpack } from 
 import type { Document, LogView } from "./view.ts";
 
 /** The part of a consumer that its document holds. Its version is the document's. */
-export type StoredConsumer = Omit<Consumer, "version">;
+type StoredConsumer = Omit<Consumer, "version">;
 
 /** A new leader's clock may be behind by a tenth of the lease. */
 const clockTolerance = 1.1;
 
 /**
- * Whether a lease of `ms` until `until` is in force. One whose end is much further away was taken by a clock that was ahead, and is
- * over: no wrong clock can make a lease last much longer than it was asked for.
+ * Whether a lease of `ms` that ends at `until` is in force. If its end is much further away than `ms`, a clock that was
+ * ahead took it, and it is over. So no wrong clock can make a lease last much longer than was asked for.
  */
 export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: number): boolean =>
   now < until && until - now <= ms * clockTolerance;
@@ -19,7 +19,6 @@ export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: numbe
 /** The prefix of the keys of a log's consumers. */
 export const CONSUMER_PREFIX = "c:";
 
-/** The key of the document of a log's consumer. */
 export const consumerKey = (consumer: string): string => `${CONSUMER_PREFIX}${consumer}`;
 
 export function encodeConsumer({ position, lease }: StoredConsumer): Uint8Array {
@@ -44,7 +43,7 @@ function toLease(value: unknown): Lease {
 
 /** What a tenant may use. Null: no such limit. */
 export interface Limits {
-  /** Batches of records. The appends of one second may come at once. */
+  /** Batches of records. The appends of a whole second may come at once. */
   readonly appendsPerSecond: number | null;
   /** See `Usage`. */
   readonly bytes: number | null;
@@ -64,11 +63,11 @@ export interface Quota extends Limits {
 /** What the logs with one prefix hold. */
 export interface Usage {
   readonly logs: number;
-  /** Their records that can still be read, also through forks, and `ITEM_BYTES` for each log and each consumer. */
+  /** The records that can still be read, also through forks, plus `ITEM_BYTES` for each log and each consumer. */
   readonly bytes: number;
 }
 
-/** What the name of a log or a consumer counts as, bytes. A deleted one keeps a row, and so still counts. */
+/** The bytes that each log and each consumer counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
 
 /** The document that stores limits. Its key in `TENANTS_LOG` is their prefix. */
@@ -82,7 +81,7 @@ export function decodeLimits(value: Uint8Array): Limits {
   return { appendsPerSecond: limit(0), bytes: limit(1), logs: limit(2), subscriptions: limit(3) };
 }
 
-/** The stored quotas that hold for a tenant, the widest first: a token for `acme/alice/` is also within the quota of `acme/`. */
+/** The stored quotas that apply to a tenant, the widest first: `acme/alice/` is also within the quota of `acme/`. */
 export function storedQuotas(tenant: string, view: LogView): readonly Quota[] {
   const life = tenant === "" ? null : view.life(TENANTS_LOG);
   if (life === null) return [];

@@ -1,5 +1,5 @@
 import crc32c from "crc-32/crc32c.js";
-import { type Entry, toIndex } from "../raft/types.ts";
+import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
 import {
   CodecError,
@@ -10,25 +10,12 @@ import {
   toNatural,
   toNullable,
   toPosition,
+  toRaftIndex,
   toText,
   unpack,
 } from "./packed.ts";
 import { decodeLogState, encodeLogState, fromProducer, toProducer } from "./state-codec.ts";
-import {
-  type AlterEntry,
-  type AppendEntry,
-  type ArchiveEntry,
-  type Batch,
-  type CreateEntry,
-  type DeleteEntry,
-  type DocumentEntry,
-  type LogEntry,
-  type LogState,
-  type ProducerTuple,
-  toSeq,
-  type Volume,
-  type VolumePart,
-} from "./types.ts";
+import { type Batch, type LogEntry, type LogState, toSeq, type Volume, type VolumePart } from "./types.ts";
 
 /** The kind, in the first field of a packed entry. Stored, so a number is never reused for another kind. */
 const tags = {
@@ -39,22 +26,6 @@ const tags = {
   document: 4,
   archive: 5,
 } as const satisfies Readonly<Record<LogEntry["kind"], number>>;
-
-type Decoders = {
-  readonly [K in LogEntry["kind"]]: (
-    timestamp: number,
-    fields: readonly unknown[],
-  ) => Extract<LogEntry, { readonly kind: K }>;
-};
-
-const decoders: Decoders = {
-  create: toCreate,
-  append: toAppend,
-  delete: toDelete,
-  alter: toAlter,
-  document: toDocument,
-  archive: toArchive,
-};
 
 const kinds = new Map<unknown, LogEntry["kind"]>(
   (Object.keys(tags) as LogEntry["kind"][]).map((kind) => [tags[kind], kind]),
@@ -70,8 +41,10 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
   switch (entry.kind) {
     case "create":
       return [entry.name, start, bytes, encodeLogState(entry.state), ...batchFields(entry.batch)];
-    case "append":
-      return appendFields(entry);
+    case "append": {
+      const { log, count, records, producer } = entry;
+      return [log, start, count, records, bytes, ...(producer === null ? [] : fromProducer(producer))];
+    }
     case "delete":
       return [entry.name, entry.log, start, bytes, encodeLogState(entry.state)];
     case "alter": {
@@ -89,105 +62,64 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
 const batchFields = (batch: Batch | null): readonly unknown[] =>
   batch === null ? [] : [batch.count, batch.records];
 
-function appendFields({ log, start, count, records, bytes, producer }: AppendEntry): readonly unknown[] {
-  const fields = [log, start, count, records, bytes];
-  return producer === null ? fields : [...fields, ...fromProducer(producer)];
-}
-
 /** Decodes what `encodeLogEntry` gave. Records are a view on `data`. Throws `CodecError`. */
 export function decodeLogEntry(data: Uint8Array): LogEntry {
   const [tag, time, ...fields] = unpack(data);
   const kind = kinds.get(tag);
   if (kind === undefined) throw new CodecError("an entry's kind is not known");
-  return decoders[kind](toNatural(time), fields);
+  return toLogEntry(kind, toNatural(time), fields);
 }
 
-function toCreate(timestamp: number, [name, start, bytes, state, ...batch]: readonly unknown[]): CreateEntry {
-  return {
-    kind: "create",
-    timestamp,
-    name: toText(name),
-    start: toPosition(start),
-    bytes: toNatural(bytes),
-    state: toState(state),
-    batch: toBatch(batch),
-  };
+function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly unknown[]): LogEntry {
+  switch (kind) {
+    case "create": {
+      const [name, start, bytes, state, ...batch] = fields;
+      const head = { kind, timestamp, name: toText(name), start: toPosition(start), bytes: toNatural(bytes) };
+      return { ...head, state: toState(state), batch: toBatch(batch) };
+    }
+    case "append": {
+      const [log, start, count, records, bytes, ...producer] = fields;
+      return {
+        kind,
+        timestamp,
+        log: toRaftIndex(log),
+        start: toPosition(start),
+        bytes: toNatural(bytes),
+        count: toNatural(count),
+        records: toBytes(records),
+        producer: producer.length === 0 ? null : toProducer(producer),
+      };
+    }
+    case "delete": {
+      const [name, log, start, bytes, state] = fields;
+      return { kind, timestamp, name: toText(name), ...toPlace(log, start, bytes), state: toState(state) };
+    }
+    case "alter": {
+      const [name, log, start, bytes, trims, state, producer, ...batch] = fields;
+      const head = { kind, timestamp, name: toText(name), ...toPlace(log, start, bytes) };
+      const change = { trims: toBoolean(trims), state: toState(state) };
+      return { ...head, ...change, producer: toNullable(producer, toProducer), batch: toBatch(batch) };
+    }
+    case "document": {
+      const [log, start, bytes, key, value] = fields;
+      const head = { kind, timestamp, ...toPlace(log, start, bytes) };
+      return { ...head, key: toText(key), value: toNullable(value, toBytes) };
+    }
+    case "archive": {
+      const [name, log, start, bytes, state, volume] = fields;
+      const head = { kind, timestamp, name: toText(name), ...toPlace(log, start, bytes) };
+      return { ...head, state: toState(state), volume: toVolume(volume) };
+    }
+  }
 }
 
-function toAppend(timestamp: number, fields: readonly unknown[]): AppendEntry {
-  const [log, start, count, records, bytes, ...producer] = fields;
-  return {
-    kind: "append",
-    timestamp,
-    log: toIndex(toNatural(log)),
-    start: toPosition(start),
-    bytes: toNatural(bytes),
-    count: toNatural(count),
-    records: toBytes(records),
-    producer: producer.length === 0 ? null : toProducer(producer),
-  };
-}
-
-function toDelete(timestamp: number, [name, log, start, bytes, state]: readonly unknown[]): DeleteEntry {
-  return {
-    kind: "delete",
-    timestamp,
-    name: toText(name),
-    log: toIndex(toNatural(log)),
-    start: toPosition(start),
-    bytes: toNatural(bytes),
-    state: toState(state),
-  };
-}
-
-function toAlter(timestamp: number, fields: readonly unknown[]): AlterEntry {
-  const [name, log, start, bytes, trims, state, producer, ...batch] = fields;
-  return {
-    kind: "alter",
-    timestamp,
-    name: toText(name),
-    log: toIndex(toNatural(log)),
-    start: toPosition(start),
-    bytes: toNatural(bytes),
-    trims: toBoolean(trims),
-    state: toState(state),
-    producer: toNullable<ProducerTuple>(producer, toProducer),
-    batch: toBatch(batch),
-  };
-}
-
-function toDocument(timestamp: number, [log, start, bytes, key, value]: readonly unknown[]): DocumentEntry {
-  return {
-    kind: "document",
-    timestamp,
-    log: toIndex(toNatural(log)),
-    start: toPosition(start),
-    bytes: toNatural(bytes),
-    key: toText(key),
-    value: toNullable(value, toBytes),
-  };
-}
-
-function toArchive(
-  timestamp: number,
-  [name, log, start, bytes, state, volume]: readonly unknown[],
-): ArchiveEntry {
-  return {
-    kind: "archive",
-    timestamp,
-    name: toText(name),
-    log: toIndex(toNatural(log)),
-    start: toPosition(start),
-    bytes: toNatural(bytes),
-    state: toState(state),
-    volume: toVolume(volume),
-  };
+function toPlace(log: unknown, start: unknown, bytes: unknown) {
+  return { log: toRaftIndex(log), start: toPosition(start), bytes: toNatural(bytes) };
 }
 
 const toState = (value: unknown): LogState => decodeLogState(toBytes(value));
 
-function toBatch(fields: readonly unknown[]): Batch | null {
-  const [count, records] = toList(fields);
+function toBatch([count, records]: readonly unknown[]): Batch | null {
   return count === undefined ? null : { count: toNatural(count), records: toBytes(records) };
 }
 
@@ -206,19 +138,11 @@ export function batchOf(entry: LogEntry): Batch | null {
   }
 }
 
-/** The fields of a volume. */
 function fromVolume({ term, from, until, bytes, timestamp, parts, slot }: Volume): readonly unknown[] {
-  return [term, from, until, bytes, timestamp, parts.map(fromPart), slot];
+  const packed = parts.map((part) => [part.until, part.timestamp, part.length, part.checksum]);
+  return [term, from, until, bytes, timestamp, packed, slot];
 }
 
-const fromPart = ({ until, timestamp, length, checksum }: VolumePart): readonly unknown[] => [
-  until,
-  timestamp,
-  length,
-  checksum,
-];
-
-/** Decodes what `fromVolume` gave. Throws `CodecError`. */
 function toVolume(value: unknown): Volume {
   const [term, from, until, bytes, timestamp, parts, slot] = toList(value);
   return {
@@ -239,12 +163,12 @@ function toPart(value: unknown): VolumePart {
   return { until: toSeq(until), timestamp, length, checksum };
 }
 
-/** Entries with batches, as they are in a part of a volume. */
+/** The bytes of a part of a volume: entries with batches. */
 export function encodePart(entries: readonly Entry[]): Uint8Array {
   return pack(entries.map(({ index, term, checksum, data }) => [index, term, checksum, data]));
 }
 
-/** The entries of a part that is intact. Their data are views on `bytes`. Throws `CodecError`. */
+/** The entries of an intact part. Their data are views on `bytes`. Throws `CodecError`. */
 export const decodePart = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(toEntry);
 
 /** Whether these are the bytes that a volume's entry names. */
@@ -258,7 +182,7 @@ export const checksumOf = (bytes: Uint8Array): number => crc32c.buf(bytes) >>> 0
 function toEntry(value: unknown): Entry {
   const [index, term, checksum, data] = toList(value);
   return {
-    ...{ index: toIndex(toNatural(index)), term: toNatural(term), kind: "command" },
+    ...{ index: toRaftIndex(index), term: toNatural(term), kind: "command" },
     ...{ checksum: toNatural(checksum), data: toBytes(data) },
   };
 }

@@ -1,7 +1,7 @@
 import { firstFormat } from "../raft/format.ts";
 import type { LogEntry } from "./types.ts";
 
-/** The format that brought each kind of entry. A new kind needs a new format. */
+/** The format that introduced each kind of entry. A new kind needs a new format. */
 const formats: Readonly<Record<LogEntry["kind"], number>> = {
   create: firstFormat,
   append: firstFormat,
@@ -12,7 +12,7 @@ const formats: Readonly<Record<LogEntry["kind"], number>> = {
 };
 
 /**
- * The oldest format that can hold an entry: the cluster must allow it. An entry that uses a new field needs a new format too, if an
- * older program must not ignore that field.
+ * The oldest format that can hold an entry. The cluster must allow that format. A new field needs a new format too, if an
+ * older version must not ignore it.
  */
 export const formatOf = (entry: LogEntry): number => formats[entry.kind];

@@ -40,18 +40,18 @@ export const TOKEN_LENGTH_MAX = 255;
 /** Characters of a writer's sequence. */
 export const WRITER_SEQ_LENGTH_MAX = 255;
 
-/** Steps of one request that brings back logs. */
+/** Steps of one request that restores logs. */
 export const RESTORE_STEPS_MAX = 500;
 
-/** The last place at which a log from a file may begin or end: records can follow it for ever. */
+/** The last position at which a restored log may begin or end. It leaves room for all records that can ever follow. */
 export const RESTORED_SEQ_MAX = 2 ** 52;
 
-/** The longest time of a lease, ms. It can be prolonged. */
+/** The longest lease, ms. Its holder can extend it. */
 export const LEASE_MS_MAX = 86_400_000;
 
 /**
- * How long a retry of a producer's last batch is recognized at least, although its records are trimmed, ms from the append. As long as
- * the log has the records, it always is.
+ * How long after an append a retry of the producer's last batch is recognized at least, ms, even if its records are trimmed.
+ * While the log has the records, a retry is always recognized.
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;
 
@@ -61,7 +61,7 @@ export const CATALOGUE = "_clusters";
 /** The log whose documents are the subscriptions of its cluster. */
 export const SUBSCRIPTIONS_LOG = "_subscriptions";
 
-/** An empty log that a cluster has since its first backup. */
+/** An empty log that the first backup of a cluster creates. */
 export const BACKUPS_LOG = "_backups";
 
 /** The log whose documents are the limits of tenants. */
@@ -70,5 +70,5 @@ export const TENANTS_LOG = "_tenants";
 /** The logs that clients do not see. */
 export const systemLogs: readonly string[] = [CATALOGUE, SUBSCRIPTIONS_LOG, BACKUPS_LOG, TENANTS_LOG];
 
-/** The prefix of the keys of its documents that are subscriptions. */
+/** The prefix of the keys of subscriptions in `SUBSCRIPTIONS_LOG`. */
 export const SUBSCRIPTION_PREFIX = "s:";

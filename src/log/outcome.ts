@@ -29,7 +29,7 @@ export const outcomeKinds = {
 /** All outcomes that a command of this kind can have. */
 export type OutcomeOf<C extends Command> = DoneOutcome<C> | Refused;
 
-/** Its outcome, unless the log's state forbids it. */
+/** The outcome of a command that is not refused. */
 export type DoneOutcome<C extends Command> = Extract<
   Outcome,
   { readonly kind: (typeof outcomeKinds)[C["kind"]] }
@@ -63,7 +63,7 @@ export interface Appended {
   readonly closed: boolean;
 }
 
-/** Trimmed, closed, fenced or renewed, or that was so already. */
+/** The log was trimmed, closed, fenced or renewed, or nothing had to change. */
 export interface Altered {
   readonly kind: "altered";
   readonly tail: Seq;
@@ -94,7 +94,7 @@ export interface Lease {
   readonly holder: string;
   /** Ms since the epoch, on the leader's clock. */
   readonly until: number;
-  /** For how long it was taken. */
+  /** The duration that was asked for. */
   readonly ms: number;
 }
 
@@ -106,32 +106,32 @@ export interface Documented {
 
 export interface RestoredOutcome {
   readonly kind: "restored";
-  /** Where the log's records go on. */
+  /** The position of the log's next record. */
   readonly tail: Seq;
   /** Nothing is missing any more. */
   readonly whole: boolean;
 }
 
-/** The committed state of the log forbids it. Nothing was written. */
+/** The committed state of the log forbids the command. Nothing was written. */
 export interface Refused {
   readonly kind: "refused";
   readonly refusal: Refusal;
 }
 
 export type Refusal =
-  /** `deleted`: there was one of this name. */
+  /** `deleted`: a log of this name existed before. */
   | { readonly reason: "log-not-found"; readonly deleted?: true }
-  /** It is deleted, but forks of it exist: its name can't be used again yet. */
+  /** The log is deleted, but forks of it exist: its name can't be used again yet. */
   | { readonly reason: "log-gone" }
   /** Something newer was decided after the command began, so it was not meant for the log as it is now. */
   | { readonly reason: "overtaken" }
   /** A log of this name exists, with other settings than asked for. */
   | { readonly reason: "log-exists" }
-  /** It is being brought back from a file. */
+  /** The log is still being restored. */
   | { readonly reason: "log-incomplete" }
   | { readonly reason: "log-closed"; readonly tail: Seq }
   | { readonly reason: "content-type-mismatch"; readonly contentType: string | null }
-  /** The condition that writers' sequences grow does not hold. */
+  /** The writer's sequence is not greater than the log's last one. */
   | { readonly reason: "writer-sequence-regression"; readonly writerSeq: string }
   /** `expectedSeq` was not the tail. */
   | {
@@ -144,7 +144,7 @@ export type Refusal =
   | { readonly reason: "fenced"; readonly fencingToken: string | null; readonly tail: Seq }
   /** A newer epoch of the producer has appended. */
   | { readonly reason: "stale-producer-epoch"; readonly epoch: number }
-  /** Batches before it are missing. A new epoch begins at 0. */
+  /** Earlier batches of the producer are missing. A new epoch begins at 0. */
   | {
       readonly reason: "producer-sequence-gap";
       readonly expectedSeq: number;
@@ -163,7 +163,7 @@ export type Refusal =
   | { readonly reason: "batch-too-large"; readonly bytes: number; readonly bytesMax: number }
   /** A position beyond the tail. */
   | { readonly reason: "beyond-tail"; readonly tail: Seq }
-  /** A fork's beginning that the source has trimmed. */
+  /** The source has trimmed the record at which a fork would begin. */
   | { readonly reason: "trimmed"; readonly earliest: Seq; readonly tail: Seq }
   | { readonly reason: "source-not-found" }
   | { readonly reason: "source-gone" }

@@ -1,16 +1,17 @@
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { firstFormat, newestFormat } from "../raft/format.ts";
+import { type Index, toIndex } from "../raft/types.ts";
 import { type Seq, toSeq } from "./types.ts";
 
 const encoder = new Encoder();
 const decoder = new Decoder();
 
-/** MessagePack of the format and of `fields`, in a buffer of its own. A reader refuses a format that it does not know. */
+/** Encodes the format and `fields` as MessagePack, in a buffer of its own. A reader refuses a format that it does not know. */
 export function pack(fields: readonly unknown[], format = firstFormat): Uint8Array {
   return encoder.encode([format, ...fields]);
 }
 
-/** One text, as a part of what `pack` gives. */
+/** Encodes one text as `pack` would. */
 export const packText = (text: string): Uint8Array => encoder.encode(text);
 
 /** The fields that `pack` packed. Byte strings are views on `bytes`. Throws `CodecError`. */
@@ -30,42 +31,37 @@ function decode(bytes: Uint8Array): unknown {
   }
 }
 
-/** `field` as a safe integer, 0 or more. Throws `CodecError`. */
+/** A safe integer, 0 or more. This and the conversions below throw `CodecError` for a field of another type. */
 export function toNatural(field: unknown): number {
   if (typeof field === "number" && Number.isSafeInteger(field) && field >= 0) return field;
   throw new CodecError("a natural number is missing");
 }
 
-/** `field` as a sequence number. Throws `CodecError`. */
-export function toPosition(field: unknown): Seq {
-  return toSeq(toNatural(field));
-}
+export const toPosition = (field: unknown): Seq => toSeq(toNatural(field));
 
-/** `field` as text. Throws `CodecError`. */
+export const toRaftIndex = (field: unknown): Index => toIndex(toNatural(field));
+
 export function toText(field: unknown): string {
   if (typeof field === "string") return field;
   throw new CodecError("a text is missing");
 }
 
-/** `field` as bytes. Throws `CodecError`. */
 export function toBytes(field: unknown): Uint8Array {
   if (field instanceof Uint8Array) return field;
   throw new CodecError("a byte string is missing");
 }
 
-/** `field` as a list of fields. Throws `CodecError`. */
 export function toList(field: unknown): readonly unknown[] {
   if (Array.isArray(field)) return field;
   throw new CodecError("a list is missing");
 }
 
-/** `field` as a truth value. Throws `CodecError`. */
 export function toBoolean(field: unknown): boolean {
   if (typeof field === "boolean") return field;
   throw new CodecError("a truth value is missing");
 }
 
-/** Null if there is no such field, for example at the end of a shorter list; else the result of `convert`. */
+/** Converts a field that may be null or missing, for example at the end of a shorter list. */
 export function toNullable<T>(field: unknown, convert: (field: unknown) => T): T | null {
   return field === null || field === undefined ? null : convert(field);
 }

@@ -10,6 +10,15 @@ export interface LogRecord {
   readonly value: Uint8Array;
 }
 
+/** The form in which a record was sent, and in which it is returned. */
+export type RecordFormat = "text" | "json" | "binary";
+
+/** Positions in this list are stored: add only at the end. */
+const recordFormats: readonly RecordFormat[] = ["text", "json", "binary"];
+
+/** Texts by name, each name once. */
+export type RecordHeaders = readonly (readonly [name: string, value: string])[];
+
 const utf8 = new TextEncoder();
 
 /** Encodes a batch, as it is replicated and stored. */
@@ -47,19 +56,10 @@ export function recordBytes({ headers, value }: LogRecord): number {
   return headers.flat().reduce((sum, text) => sum + utf8.encode(text).length, value.length);
 }
 
-/** The form in which a record was sent, and in which it is returned. */
-export type RecordFormat = "text" | "json" | "binary";
-
-/** Positions in this list are stored: add only at the end. */
-const recordFormats: readonly RecordFormat[] = ["text", "json", "binary"];
-
-/** Texts by name, each name once. */
-export type RecordHeaders = readonly (readonly [name: string, value: string])[];
-
-/** Room for what comes before the first record: an array with a length of four bytes, and the version. */
+/** Room for the head of a batch: the tag of an array, its length in four bytes, and the format. */
 const headBytes = 6;
 
-/** What a record without headers needs beside its value, bytes, at most. */
+/** The most bytes that a record without headers needs beside its value. */
 const framingBytes = 7;
 
 /**
@@ -103,7 +103,7 @@ export class BatchWriter {
     this.#out.bytes(batch.rest());
   }
 
-  /** The number of records comes first, and is known last: it ends where the records begin. */
+  /** The number of records comes first but is known last. So the head is written to end where the records begin. */
   finish(): Batch {
     const head = headOf(this.#count);
     const start = headBytes - head.length;
@@ -141,13 +141,13 @@ const textDecoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 const none: RecordHeaders = [];
 
 /**
- * Goes from record to record of a batch that `BatchWriter` wrote, without an object for each. All but `bytes` belongs to the
- * present record. Throws `CodecError`.
+ * Steps through the records of a batch that `BatchWriter` wrote, without making an object for each. All fields but `bytes`
+ * describe the current record. Throws `CodecError`.
  */
 export class BatchReader {
   readonly bytes: Uint8Array;
   format: RecordFormat = "text";
-  /** Its value is `bytes` from `start` to `end`. */
+  /** The record's value is `bytes` from `start` to `end`. */
   start = 0;
   end = 0;
   readonly #view: DataView;
@@ -202,7 +202,7 @@ export class BatchReader {
     return Array.from({ length: this.#texts / 2 }, () => [text(), text()] as const);
   }
 
-  /** The value of the present record, a view on `bytes`. */
+  /** The value of the current record, a view on `bytes`. */
   value(): Uint8Array {
     return this.bytes.subarray(this.start, this.end);
   }
@@ -221,7 +221,7 @@ export class BatchReader {
     throw new CodecError("an array is missing");
   }
 
-  /** The length after a tag: `first` stands before a length of one byte, and the next tags before two and four. */
+  /** Reads the length after a tag. The tag `first` means a length of one byte, and the next two tags mean two and four. */
   #sized(tag: number, first: number): number {
     switch (tag - first) {
       case 0:
@@ -239,7 +239,7 @@ export class BatchReader {
     return this.#view.getUint8(this.#skip(1));
   }
 
-  /** The place of the next `length` bytes. */
+  /** Skips `length` bytes, and returns where they begin. */
   #skip(length: number): number {
     const start = this.#at;
     this.#at += length;

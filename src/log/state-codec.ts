@@ -1,4 +1,3 @@
-import { toIndex } from "../raft/types.ts";
 import {
   CodecError,
   pack,
@@ -7,6 +6,7 @@ import {
   toNatural,
   toNullable,
   toPosition,
+  toRaftIndex,
   toText,
   unpack,
 } from "./packed.ts";
@@ -35,7 +35,7 @@ export function encodeLogState(state: LogState): Uint8Array {
     beyond,
     restored && [restored.from, restored.denseFrom, restored.until],
     archived,
-    fromArchiveRule(archive),
+    [archive.afterBytes, archive.afterAgeMs],
     // Most logs never change, and three timestamps would almost double the size of their state.
     isAsCreated ? null : [changedAt.life, changedAt.fencingToken, changedAt.settings],
   ]);
@@ -68,26 +68,14 @@ export function decodeLogState(bytes: Uint8Array): LogState {
   };
 }
 
-const fromArchiveRule = ({ afterBytes, afterAgeMs }: ArchiveRule): readonly unknown[] => [
-  afterBytes,
-  afterAgeMs,
-];
-
 function toChangeTimes(value: unknown): ChangeTimes {
   const [life, fencingToken, settings] = toList(value);
-  return {
-    life: toNatural(life),
-    fencingToken: toNatural(fencingToken),
-    settings: toNatural(settings),
-  };
+  return { life: toNatural(life), fencingToken: toNatural(fencingToken), settings: toNatural(settings) };
 }
 
 function toArchiveRule(value: unknown): ArchiveRule {
   const [afterBytes, afterAgeMs] = toList(value);
-  return {
-    afterBytes: toNullable(afterBytes, toNatural),
-    afterAgeMs: toNullable(afterAgeMs, toNatural),
-  };
+  return { afterBytes: toNullable(afterBytes, toNatural), afterAgeMs: toNullable(afterAgeMs, toNatural) };
 }
 
 function toRetention(value: unknown): Retention {
@@ -104,7 +92,7 @@ function fromFork({ source, sourceName, anchor, subOffset, lineage, slot }: Fork
 function toFork(value: unknown): Fork {
   const [source, sourceName, anchor, subOffset, lineage, slot] = toList(value);
   return {
-    source: toIndex(toNatural(source)),
+    source: toRaftIndex(source),
     sourceName: toText(sourceName),
     anchor: toPosition(anchor),
     subOffset: toNatural(subOffset),
@@ -124,7 +112,7 @@ function toRestored(value: unknown): Restored {
 
 function toAncestor(value: unknown): Ancestor {
   const [log, until] = toList(value);
-  return { log: toIndex(toNatural(log)), until: toPosition(until) };
+  return { log: toRaftIndex(log), until: toPosition(until) };
 }
 
 /** The fields of a producer's tuple. */

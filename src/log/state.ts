@@ -12,7 +12,7 @@ import type { Life, LogView, Tail } from "./view.ts";
 
 export const keepAll: Retention = { ageMs: null, bytes: null, records: null };
 
-/** The cluster's own rule counts. */
+/** A log without a rule of its own follows the cluster's rule. */
 export const archiveByDefault: ArchiveRule = { afterBytes: null, afterAgeMs: null };
 
 /** Whether a log has a rule of its own. */
@@ -48,17 +48,17 @@ export function plainState(start: Seq, createdAt: number): LogState {
 }
 
 /**
- * To renew a log's time after a read needs a write. It is left out while less than this part of the time to live has
- * passed …
+ * Renewing a log after a read needs a write. So a read renews it only after this share of its time to live has passed.
+ * `isExpired` adds the same share, so that a log never ends too early.
  */
 const renewalShare = 0.1;
 
-/** Whether a read at `now` must be recorded. */
+/** Whether a read at `now` must renew the log. */
 export function isRenewalDue({ ttlSeconds }: Settings, { timestamp }: Tail, now: number): boolean {
   return ttlSeconds !== null && now - timestamp > ttlSeconds * 1_000 * renewalShare;
 }
 
-/** Whether a log's time is over. … and the same part is added to it here, so that it never ends too early. */
+/** Whether a log's time is over. */
 export function isExpired({ ttlSeconds, expiresAt }: Settings, { timestamp }: Tail, now: number): boolean {
   if (expiresAt !== null && now >= expiresAt) return true;
   return ttlSeconds !== null && now - timestamp >= ttlSeconds * 1_000 * (1 + renewalShare);
@@ -69,7 +69,7 @@ export function isOver(life: Life, view: LogView, now: number): boolean {
   return life.deleted || isExpired(life.state, view.tail(life.id), now);
 }
 
-/** Whether records of a life are still being brought back from a file. */
+/** Whether a life is still being restored. */
 export function isIncomplete({ state: { restored } }: Pick<Life, "state">): boolean {
   return restored !== null && restored.denseFrom !== null;
 }
@@ -77,7 +77,7 @@ export function isIncomplete({ state: { restored } }: Pick<Life, "state">): bool
 type CreateParts = Partial<Omit<CreateCommand, "kind" | "name">>;
 type AppendParts = Partial<Omit<AppendCommand, "kind" | "name" | keyof Batch>>;
 
-/** Creates a log unless it exists, with defaults for all that `parts` leaves out. */
+/** A command that creates a log unless it exists. What `parts` leaves out has its default. */
 export function createCommand(name: string, parts: CreateParts = {}): CreateCommand {
   const nothing = {
     settings: plainSettings,
@@ -100,7 +100,7 @@ export const plainAppend: Required<AppendParts> = {
   closes: false,
 };
 
-/** Appends a batch, under the conditions in `parts` only. */
+/** A command that appends a batch, with no conditions but those in `parts`. */
 export function appendCommand(
   name: string,
   { count, records }: Batch,

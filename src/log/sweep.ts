@@ -9,7 +9,7 @@ export function sweep(subject: Subject): LogEntry | null {
   if (isExpired(life.state, tail, now)) return deletion(subject);
   const earliest = firstRetained(subject);
   if (earliest <= life.state.earliest) return null;
-  // This is no use of the log, so its time to live continues.
+  // Retention does not count as a use of the log, so its time to live keeps running.
   return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
 }
 
@@ -24,11 +24,11 @@ function firstRetained(subject: Subject): Seq {
   return toSeq(Math.max(...bounds));
 }
 
-/** The records that a fork has of its source are trimmed together with its own first batch. */
+/** The first record whose batch is not `isBefore`. A fork's inherited records are trimmed together with its own first batch. */
 function firstNot({ life, tail, view }: Subject, isBefore: (batch: BatchMark) => boolean): Seq {
   const { start, earliest } = life.state;
   const from = Math.max(start, earliest);
-  // Mostly even the oldest batch stays, and one row shows that.
+  // Usually even the oldest batch stays, and one row shows that.
   const oldest = from < tail.seq ? view.batchAt(life.id, from) : null;
   if (oldest !== null && !isBefore(oldest)) return earliest;
   const first = seek({ log: life.id, from, until: tail.seq }, view, isBefore);

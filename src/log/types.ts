@@ -18,7 +18,7 @@ export interface ProducerTuple {
   readonly seq: number;
 }
 
-/** Settings of a log, fixed at its creation but for `retention` and `archive`. */
+/** The settings of a log. Only `retention` and `archive` can change after its creation. */
 export interface Settings {
   /** The media type of all records, in lower case; null: none. */
   readonly contentType: string | null;
@@ -38,11 +38,11 @@ export interface Retention {
   readonly records: number | null;
 }
 
-/** Which records move to the archive, as soon as they fill a volume. Without any bound, the cluster's own rule counts. */
+/** Which records move to the archive, as soon as they fill a volume. Without any bound, the cluster's rule applies. */
 export interface ArchiveRule {
-  /** Those before the newest so many bytes, as they are stored; null: no such bound. */
+  /** A record moves once this many stored bytes follow it; null: no such bound. */
   readonly afterBytes: number | null;
-  /** Those that are older, ms; null: no such bound. */
+  /** A record moves once it is older than this, ms; null: no such bound. */
   readonly afterAgeMs: number | null;
 }
 
@@ -60,7 +60,7 @@ export interface LogState extends Settings {
   readonly trimmedBytes: number;
   /** Its records before this one are in volumes, unless they were trimmed. */
   readonly archived: Seq;
-  /** Sealed for ever. */
+  /** The log is sealed permanently. */
   readonly closed: boolean;
   /** The producer's batch that sealed it; null if none did. */
   readonly closedBy: ProducerTuple | null;
@@ -74,7 +74,7 @@ export interface LogState extends Settings {
   readonly changedAt: ChangeTimes;
 }
 
-/** When what a command may be meant for was last decided, ms since the epoch, on the clock of the leader of that time. */
+/** When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the leader at that time. */
 export interface ChangeTimes {
   /** This life of the log began, or ended. */
   readonly life: number;
@@ -83,17 +83,17 @@ export interface ChangeTimes {
   readonly settings: number;
 }
 
-/** Where a log was brought back from. */
+/** Where a restored log came from. */
 export interface Restored {
-  /** Names the file: only the same one can go on with an incomplete log. */
+  /** The name of the file. Only the same file can continue an incomplete log. */
   readonly from: string;
-  /** While it is incomplete, the place after the last gap in its records. Null once it is whole. */
+  /** While the log is incomplete: the position after the last gap in its records. Null once it is whole. */
   readonly denseFrom: Seq | null;
-  /** Once it is whole: its records before this one came from the file. */
+  /** Once the log is whole: the records before this one came from the file. */
   readonly until: Seq | null;
 }
 
-/** Where the records of a fork that precede its own are. */
+/** Where a fork's inherited records are. */
 export interface Fork {
   readonly source: LogId;
   readonly sourceName: string;
@@ -134,14 +134,14 @@ export interface CreateCommand {
   readonly batch: Batch | null;
   readonly fork: ForkRequest | null;
   /**
-   * If the log exists already: `keep` leaves it as it is, `set` gives it those of `settings` that `sets` names, `match` refuses
-   * unless its settings are those of the request.
+   * What happens if the log exists already. `keep`: nothing. `set`: it gets the settings that `sets` names. `match`: the
+   * command is refused unless the log has the requested settings.
    */
   readonly existing: "keep" | "set" | "match";
   readonly sets: readonly ("retention" | "archive")[];
 }
 
-/** The record from which on a fork has records of its own. */
+/** Where a fork branches off from its source. */
 export interface ForkRequest {
   readonly sourceName: string;
   /** Null: the source's tail. */
@@ -181,7 +181,7 @@ export interface TrimCommand {
   readonly before: number;
 }
 
-/** Seals a log for ever. */
+/** Seals a log permanently. */
 export interface CloseCommand {
   readonly kind: "close";
   readonly name: string;
@@ -201,7 +201,7 @@ export interface FenceCommand {
 export interface RenewCommand {
   readonly kind: "renew";
   readonly name: string;
-  /** It was read: its time to live begins again. */
+  /** The log was read: its time to live begins again. */
   readonly touch: boolean;
 }
 
@@ -221,11 +221,11 @@ export interface ConsumerCommand {
   readonly expectedVersion: number | null;
   /** The caller. It must be the holder while there is a lease. */
   readonly holder: string | null;
-  /** Begins or prolongs the lease of `holder`, ms; 0 ends it; null: unchanged. */
+  /** Begins or extends the lease of `holder`, ms; 0 ends it; null: unchanged. */
   readonly leaseMs: number | null;
 }
 
-/** Sets a value of a log that is not a record; null removes it. */
+/** Sets a document, a value of a log that is not a record. Null removes it. */
 export interface DocumentCommand {
   readonly kind: "document";
   readonly name: string;
@@ -236,7 +236,7 @@ export interface DocumentCommand {
 }
 
 /**
- * A step of bringing back a log, whose records keep their places, times and producers. Until the last step only such
+ * A step of restoring a log, whose records keep their positions, times and producers. Until the last step, only such
  * commands can change the log. A step that was done already changes nothing.
  */
 export interface RestoreCommand {
@@ -247,7 +247,7 @@ export interface RestoreCommand {
   readonly step: RestoreStep;
 }
 
-/** In the order in which a log needs them. */
+/** The steps, in the order in which a log needs them. */
 export type RestoreStep = BeginStep | BatchStep | SkipStep | ConsumerStep | FinishStep;
 
 /** Creates the log, unless the same file has created it. */
@@ -255,11 +255,11 @@ export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdA
   readonly kind: "begin";
   /** Its source must come from the same file, and have the records before `start`. */
   readonly fork: Omit<Fork, "source" | "lineage" | "slot"> | null;
-  /** Old records can be archived while newer ones come. Undefined: as the cluster does it. */
+  /** Lets old records be archived while newer ones still come. Undefined: the cluster's rule. */
   readonly archive?: ArchiveRule | undefined;
 }
 
-/** Has no bytes of records if these are trimmed, and only the producer's place is known. */
+/** Appends a batch. `records` is empty if they are trimmed, and only the producer's position is known. */
 export interface BatchStep extends StoredBatch {
   readonly kind: "batch";
   readonly producer: ProducerTuple | null;
@@ -283,7 +283,7 @@ export interface FinishStep {
   /** Where its records must end. */
   readonly tail: Seq;
   readonly state: FinalState;
-  /** Of its last entry. A time to live begins again. */
+  /** The time of the log's last entry. A time to live begins again. */
   readonly timestamp: number;
   /** The batch without records that sealed the log; null if none did. */
   readonly producer: ProducerTuple | null;
@@ -291,7 +291,7 @@ export interface FinishStep {
   readonly deleted: boolean;
 }
 
-/** The part of a state that would be in the way of the records before. */
+/** The part of the state that is set last, because it could refuse or trim the records before. */
 export type FinalState = Omit<
   LogState,
   | "start"
@@ -359,7 +359,7 @@ export interface DocumentEntry extends EntryBase {
   readonly value: Uint8Array | null;
 }
 
-/** Records of a log are in a volume from now on. */
+/** From this entry on, some records of a log are in a volume. */
 export interface ArchiveEntry extends EntryBase {
   readonly kind: "archive";
   readonly name: string;
@@ -370,15 +370,15 @@ export interface ArchiveEntry extends EntryBase {
 
 /** Whole batches of a log, in order and without a gap, as one object of the archive. */
 export interface Volume {
-  /** That of its log. */
+  /** The slot of its log. */
   readonly slot: number;
-  /** The term of the leader that wrote it, and proposed the entry about it. */
+  /** The term of the leader that wrote the volume and proposed its entry. */
   readonly term: Term;
   readonly from: Seq;
   readonly until: Seq;
   /** Bytes of this life's batches up to its end. */
   readonly bytes: number;
-  /** That of its last batch. */
+  /** The timestamp of its last batch. */
   readonly timestamp: number;
   /** In their order in the object. */
   readonly parts: readonly VolumePart[];
@@ -387,7 +387,7 @@ export interface Volume {
 /** Batches that are read together. */
 export interface VolumePart {
   readonly until: Seq;
-  /** That of its last batch. */
+  /** The timestamp of its last batch. */
   readonly timestamp: number;
   /** Its size in the object, bytes. */
   readonly length: number;

@@ -1,7 +1,7 @@
 import type { Index, Term } from "../raft/types.ts";
 import { type Ancestor, type LogId, type LogState, type Seq, toSeq, type Volume } from "./types.ts";
 
-/** A life of a name. */
+/** A life: one incarnation of a log's name. */
 export interface Life {
   readonly id: LogId;
   readonly name: string;
@@ -12,7 +12,7 @@ export interface Life {
   readonly index: Index;
 }
 
-/** The end of a log: its next sequence number, the bytes of all its batches ever, and its last timestamp. */
+/** The end of a log: its next sequence number, the bytes of all batches that it ever had, and its last timestamp. */
 export interface Tail {
   readonly seq: Seq;
   readonly bytes: number;
@@ -60,7 +60,7 @@ export interface LogView {
   tail(log: LogId): Tail;
   /** The batch of this life that holds a record; null if there is none. */
   batchAt(log: LogId, seq: number): BatchMark | null;
-  /** Volumes of this life in order, `limit` at most: the one that holds record `from`, or else the next, comes first. */
+  /** At most `limit` volumes of this life, in order. The first holds record `from`, or else is the next after it. */
   volumes(log: LogId, from: number, limit: number): readonly Volume[];
   /** The newest batch of a producer by (epoch, seq). */
   lastBatch(log: LogId, producer: string): ProducerBatch | null;
@@ -71,7 +71,7 @@ export interface LogView {
   documentChangedAt(log: LogId, key: string): number;
 }
 
-/** Whether forks that are not deleted, or forks of theirs, still read from this log. `known` as in `firstNeeded`. */
+/** Whether living forks, or forks of forks, still read from this log. For `known`, see `firstNeeded`. */
 export function isHeld(log: LogId, view: LogView, known = new Map<LogId, boolean>()): boolean {
   const holds = (fork: LogId): boolean => presentLife(fork, view) !== null || isHeld(fork, view, known);
   const held = known.get(log) ?? view.forksOf(log).some(holds);
@@ -86,8 +86,8 @@ export function presentLife(log: LogId, view: LogView): Life | null {
 }
 
 /**
- * The first record that can still be read from this log, also through forks. Infinite if none can. `known` gathers the results for
- * one view. Share it between calls, or each source in a chain looks at the same forks again.
+ * The first record that can still be read from this log, also through forks. Infinite if none can. `known` caches the
+ * results for one view. Share it between calls, or each source in a chain looks at the same forks again.
  */
 export function firstNeeded(log: LogId, view: LogView, known = new Map<LogId, number>()): number {
   const first = known.get(log) ?? findNeeded(log, view, known);
@@ -107,8 +107,8 @@ function findNeeded(log: LogId, view: LogView, known: Map<LogId, number>): numbe
 }
 
 /**
- * The logs that hold the records before `at`, for a fork of `source` whose own records begin there. Lists all
- * ancestors, even those without such records, so that their number is the length of the chain.
+ * The logs that hold the records before `at`, for a fork of `source` that begins there. It lists all ancestors, even if they
+ * hold no such records, so that its length is the depth of the fork.
  */
 export function lineageOf({ id, state }: Life, at: Seq): readonly Ancestor[] {
   const inherited = state.fork?.lineage ?? [];
