@@ -4,21 +4,94 @@ import type { Identity, Phase } from "../raft/configuration.ts";
 import type { Persist } from "../raft/ready.ts";
 import type { Entry, HardState, Index, LogReader, SleepMark, SnapshotMark, Term } from "../raft/types.ts";
 
-/** All that a node needs to resume after a restart. */
+/**
+ * The durable state of one node. It is synchronous: the next read sees a write at once, and the write reaches the disk
+ * later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at all.
+ */
+export interface Storage extends LogReader {
+  /** Throws `StorageError` for an entry that is damaged or missing. */
+  entries(from: Index, to: Index, bytesMax: number): readonly Entry[];
+  /** Throws `StorageError` for a damaged row. */
+  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[];
+  /** Null for a node that was never bootstrapped. Writes nothing. */
+  load(): Boot | null;
+  /**
+   * Throws if the runtime knows that another instance of this object has superseded this one. Behind a partition it may not
+   * know: then only a write shows it (decision 21).
+   */
+  assertCurrent(): void;
+  /** Bytes in use. What was removed does not count. */
+  size(): number;
+  /** Creates the schema and writes the identity, as `prepared`. Only on a node that `load`s as null. */
+  prepare(identity: Identity): void;
+  /** From `prepared` to `started`. */
+  start(): void;
+  /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
+  transaction<T>(body: () => T): T;
+  /** Hard state, sleep, truncation, snapshot, entries, in that order. */
+  write(persist: Write): void;
+  /**
+   * Removes dead rows up to the snapshot's mark: `rowsMax` of them or a few more. False: there may be more. Reads as of the
+   * mark or later give the same results as before.
+   */
+  removeDead(rowsMax: number): boolean;
+  /**
+   * Checks the rows after `after`, in order: `countMax` of them, or fewer with about `bytesMax` bytes of data. A damaged row
+   * whose records were removed is repaired at once, from its columns.
+   */
+  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked;
+  /** Repairs a damaged row, if `copy` is what was written there. True if no damaged row is left at that index. */
+  repair(copy: Entry): boolean;
+  /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
+  placeOf(index: Index): RowPlace | null;
+  /** The last entry in (after, upTo] that trimmed or ended a log; null: there is none. */
+  lastFreeing(after: Index, upTo: Index): Index | null;
+  /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
+  deadBytes(upTo: Index): number;
+  /** The logs after the entries up to `upTo`, which may include uncommitted ones. */
+  view(upTo: Index): LogView;
+  /** Batches of one log in order, without those that are in volumes. */
+  batches(range: BatchRange): readonly StoredBatch[];
+  /** Like `batches`, but returns the whole entries. */
+  batchEntries(range: BatchRange): readonly Entry[];
+  /** Whether any log has volumes, committed or not. */
+  hasVolumes(): boolean;
+  /** Names of the logs that exist, in code point order. */
+  names(range: NameRange): readonly string[];
+  /** Like `names`, but only for the newest `limit` forks of a log. */
+  forkNames(source: LogId, limit: number, upTo: Index): readonly string[];
+  /** The newest lives of these names, deleted or not, with their ends. Names that no log ever had are left out. */
+  heads(names: readonly string[], upTo: Index): readonly LogHead[];
+  /** The newest lives of all names in a range, deleted or not, in code point order. */
+  holdings(range: NameRange): readonly Holding[];
+  /** Documents of one log, in code point order of their keys. */
+  documents(range: DocumentRange): readonly Document[];
+  /**
+   * The lives that entries in (after, upTo] created, appended to, changed or deleted. A created log adds the previous life
+   * of its name, which may have expired without an entry.
+   */
+  touched(after: Index, upTo: Index): readonly LogId[];
+  /** Like `touched`, but only where records were trimmed, deleted or archived, or a life has ended. */
+  freed(after: Index, upTo: Index): readonly LogId[];
+  /** Logs that time or their own growth may change, in the order of their last change, after index `after`. */
+  swept(after: Index, limit: number, upTo: Index): readonly Life[];
+}
+
+/** Everything that a node needs to resume after a restart. */
 export interface Boot {
   readonly identity: Identity;
   readonly phase: Phase;
   readonly hardState: HardState;
   /** Null for a node that is awake. */
   readonly sleepMark: SleepMark | null;
-  /** What was written with that mark. */
+  /** The notes that were written with the sleep mark. */
   readonly notes?: string;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
   readonly snapshot: SnapshotMark;
 }
 
-/** What consensus asks to write, and what else the node wants to keep with the mark of a sleep. */
+/** The writes that consensus asks for, and the notes that the node keeps with a sleep mark. */
 export interface Write extends Persist {
   readonly notes?: string;
 }
@@ -27,7 +100,7 @@ export interface BatchRange {
   readonly log: LogId;
   /** The first batch is the one that holds this record. */
   readonly from: Seq;
-  /** Without batches that begin at or after this record. */
+  /** Batches that begin at or after this record are left out. */
   readonly until: Seq;
   /** Stop once this many records at or after `from` are covered. Returns at least one batch. */
   readonly recordsMax: number;
@@ -53,26 +126,26 @@ export interface LogHead {
   readonly tail: Tail;
 }
 
-/** The newest life of a name, with what else takes room because of it. */
+/** The newest life of a name, and what else takes room because of it. */
 export interface Holding extends LogHead {
-  /** How many keys of documents it has rows of. A removed document keeps a row. */
+  /** How many keys of documents have rows. A removed document keeps a row. */
   readonly documents: number;
   /** Whether `LogView.forksOf` finds any. */
   readonly hasForks: boolean;
 }
 
-/** As a `NameRange`, of the keys of one log. */
+/** A range of the keys of one log's documents. */
 export interface DocumentRange extends NameRange {
   readonly log: LogId;
-  /** Hears of each removed document whose row had to be read. */
+  /** Called for each removed document whose row had to be read. */
   readonly onRemoved?: () => void;
 }
 
-/** What a look at some rows has shown. */
+/** The result of `Storage.check`. */
 export interface Checked {
-  /** Rows were looked at up to here. */
+  /** The rows up to here were checked. */
   readonly upTo: Index;
-  /** Those that are not as they were written. */
+  /** The rows that are not as they were written. */
   readonly damaged: readonly Index[];
 }
 
@@ -85,88 +158,15 @@ export interface RowPlace {
 }
 
 /**
- * The durable state of one node. Synchronous: a write is visible to the next read at once, and reaches the disk later.
- * Writes reach it in order, and those of one `transaction` all together or not at all.
- */
-export interface Storage extends LogReader {
-  /** Throws `StorageError` for an entry that is damaged or missing. */
-  entries(from: Index, to: Index, bytesMax: number): readonly Entry[];
-  /** Throws `StorageError` for one that is damaged. */
-  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[];
-  /** Null for a node that was never bootstrapped. Writes nothing. */
-  load(): Boot | null;
-  /**
-   * Throws if the runtime knows that another instance has superseded this object. Behind a partition it may not know: then only a
-   * write shows it (decision 21).
-   */
-  assertCurrent(): void;
-  /** Bytes in use. What was removed does not count. */
-  size(): number;
-  /** Creates the schema and writes the identity, as `prepared`. Only on a node that `load`s as null. */
-  prepare(identity: Identity): void;
-  /** From `prepared` to `started`. */
-  start(): void;
-  /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
-  transaction<T>(body: () => T): T;
-  /** Hard state, sleep, truncation, snapshot, entries, in that order. */
-  write(persist: Write): void;
-  /**
-   * Removes dead rows up to the snapshot's mark: `rowsMax` of them or a few more. False: there may be more. Reads as of
-   * the mark or later give the same results.
-   */
-  removeDead(rowsMax: number): boolean;
-  /**
-   * Checks rows after `after`, in order: `countMax` of them, or fewer with about `bytesMax` bytes of data. Rows whose records were
-   * removed need nothing but their columns, and are written again if they are damaged.
-   */
-  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked;
-  /** Writes a damaged row again, if `copy` is what was written there. Whether no damaged row is left in that place. */
-  repair(copy: Entry): boolean;
-  /** The place of a row, which may be damaged. Null: it is of no log, or gone. */
-  placeOf(index: Index): RowPlace | null;
-  /** The last entry in (after, upTo] that trimmed or ended a log; null: there is none. */
-  lastFreeing(after: Index, upTo: Index): Index | null;
-  /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
-  deadBytes(upTo: Index): number;
-  /** The logs after the entries up to `upTo`, which may include uncommitted ones. */
-  view(upTo: Index): LogView;
-  /** Batches of one log in order, without those that are in volumes. */
-  batches(range: BatchRange): readonly StoredBatch[];
-  /** As `batches`, with all that their entries say. */
-  batchEntries(range: BatchRange): readonly Entry[];
-  /** Whether any log has volumes, committed or not. */
-  hasVolumes(): boolean;
-  /** Names of the logs that exist, in code point order. */
-  names(range: NameRange): readonly string[];
-  /** As `names`, but only of the forks of a log: the newest `limit` of them. */
-  forkNames(source: LogId, limit: number, upTo: Index): readonly string[];
-  /** The newest lives of these names, deleted or not, with their ends. Names that never were one are left out. */
-  heads(names: readonly string[], upTo: Index): readonly LogHead[];
-  /** The newest lives of all names in a range, deleted or not, in code point order. */
-  holdings(range: NameRange): readonly Holding[];
-  /** Documents of one log, in code point order of their keys. */
-  documents(range: DocumentRange): readonly Document[];
-  /**
-   * The logs (lives) that entries in (after, upTo] created, appended to, changed or deleted. For each created log also
-   * the previous life of its name, which may have ended by its time alone, without an entry.
-   */
-  touched(after: Index, upTo: Index): readonly LogId[];
-  /** As `touched`, but only if records were trimmed, deleted or archived, or a life has ended. */
-  freed(after: Index, upTo: Index): readonly LogId[];
-  /** Logs that time or their own growth may change, in the order of their last change, after index `after`. */
-  swept(after: Index, limit: number, upTo: Index): readonly Life[];
-}
-
-/**
  * `damaged-entry`: a row is not as it was written. `impossible-state`: the rows contradict each other. `newer-schema`:
  * a later version wrote them. `misuse`: the caller asked for something impossible, and nothing was written.
  */
 export type StorageFault = "damaged-entry" | "impossible-state" | "newer-schema" | "misuse";
 
-/** The contents of a storage, or a request to it, can't be right. The node must stop. */
+/** A storage holds something impossible, or was asked for something impossible. The node must stop. */
 export class StorageError extends Error {
   readonly fault: StorageFault;
-  /** The damaged entry, if it is one. */
+  /** The index of the entry at fault, if there is one. */
   readonly index: Index | null;
 
   constructor(fault: StorageFault, message: string, index: Index | null = null, options?: ErrorOptions) {
@@ -181,7 +181,7 @@ export class StorageError extends Error {
 export interface Room {
   readonly recordsMax: number;
   readonly bytesMax: number;
-  /** It has items already, so nothing need be added. */
+  /** The answer has items already, so nothing needs to be added. */
   readonly mayBeEmpty?: boolean;
 }
 
@@ -216,7 +216,7 @@ export function bytesRoom(bytesMax: number): Room {
   return { recordsMax: Number.POSITIVE_INFINITY, bytesMax };
 }
 
-/** The records of a batch at or after `from`. */
+/** How many records of a batch are at or after `from`. */
 export function recordsFrom(from: number, batch: { readonly start: number; readonly count: number }): number {
   return batch.start + batch.count - Math.max(batch.start, from);
 }

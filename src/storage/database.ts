@@ -15,7 +15,7 @@ export interface Sql {
     query: string,
     ...bindings: (SqlValue | ArrayBufferView)[]
   ): SqlCursor<T>;
-  /** Bytes of the pages in use. Reading it takes a statement. */
+  /** Bytes of the pages in use. Reading this costs a statement. */
   readonly databaseSize: number;
 }
 
@@ -33,11 +33,11 @@ const pieceBytesMax = 1_048_576;
 export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
 
 /**
- * Rows without meaning that hold room in a database. A full database still removes rows, so a node can drop these, and then has room
- * for an election and for trims. No other state depends on them.
+ * Rows without meaning that hold room in a database. A full database still removes rows, so a node can drop these, and then
+ * has room for an election and for trims. No other state depends on them.
  */
 export class Ballast {
-  /** Whether the last life of this object ended because the database was full. */
+  /** Whether the previous instance of this object ended because the database was full. */
   readonly wasFull: boolean;
   readonly #sql: Sql;
 
@@ -46,7 +46,7 @@ export class Ballast {
     this.wasFull = wasFull;
   }
 
-  /** Its size, bytes. Null: it was dropped. */
+  /** The size of the ballast, bytes. Null: it was dropped. */
   read(): number | null {
     return this.#sql.exec<{ bytes: number | null }>("SELECT max(until) AS bytes FROM ballast").one().bytes;
   }
@@ -60,10 +60,10 @@ export class Ballast {
     this.#sql.exec("UPDATE ballast SET zeros = x'' WHERE until = 0");
   }
 
-  /** Holds `bytes`, a power of two, if there is as much room again beside them. Otherwise it is dropped. */
+  /** Reserves `bytes`, a power of two, if as much room again is left beside them. Otherwise the ballast is dropped. */
   take(bytes: number): void {
     const piece = Math.min(bytes, pieceBytesMax);
-    // SQLite undoes only the statement if this form finds no room. With VALUES it undoes the transaction, and that ends the object.
+    // If this form finds no room, SQLite undoes only the statement. With VALUES it undoes the transaction, which ends the object.
     const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
     this.drop();
     try {

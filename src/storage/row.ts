@@ -1,12 +1,11 @@
 import { batchOf, decodeLogEntry } from "../log/entry-codec.ts";
 import { ENTRY_BYTES_MAX } from "../log/limits.ts";
 import type { LogEntry, LogId, LogState, ProducerTuple, Seq, StoredBatch, Volume } from "../log/types.ts";
-import type { ProducerBatch } from "../log/view.ts";
 import type { Persist, SnapshotWrite } from "../raft/ready.ts";
 import { type Entry, type EntryKind, type Index, toIndex } from "../raft/types.ts";
 import { StorageError } from "./contract.ts";
 
-/** `ENTRY_BYTES_MAX` is for a batch. This is for the rest of the entry, with a state of a log at its limits. */
+/** `ENTRY_BYTES_MAX` bounds a batch. This bounds the rest of an entry, with a log's state at its limits. */
 const framingBytesMax = 20_000;
 
 /** The values that storage reads from an entry's data, so that logs can be found by them. */
@@ -14,7 +13,7 @@ export interface LogRow {
   readonly kind: RowKind;
   /** The life that it belongs to. */
   readonly log: LogId;
-  /** Only if a life begins, changes or ends here. Then there is a state too. */
+  /** Set only if a life begins, changes or ends here. Then there is a state too. */
   readonly name: string | null;
   readonly state: LogState | null;
   readonly start: Seq;
@@ -28,11 +27,11 @@ export interface LogRow {
   readonly key: string | null;
   /** Whether that document is removed. */
   readonly removes: boolean;
-  /** Records that are in the archive by this row. */
+  /** The volume that this row adds to the archive. */
   readonly volume: Volume | null;
 }
 
-/** Null for an entry of no log: a no-op or a configuration. Throws `CodecError` for data that no encoder wrote. */
+/** Null for a no-op or a configuration, which belong to no log. Throws `CodecError` for data that no encoder wrote. */
 export function toLogRow(entry: Entry): LogRow | null {
   if (entry.kind !== "command") return null;
   const logged = decodeLogEntry(entry.data);
@@ -70,20 +69,8 @@ function ownColumns(logged: LogEntry, index: Index): OwnColumns {
 /** Whether sweeps must check the log now and then, because time or its own growth may change it. */
 export function isSwept({ kind, state }: LogRow): boolean {
   if (state === null || traitsOf(kind)?.life === "ends") return false;
-  const { ttlSeconds, expiresAt, retention } = state;
-  return [ttlSeconds, expiresAt, retention.ageMs, retention.bytes, retention.records].some(
-    (it) => it !== null,
-  );
-}
-
-export function toProducerBatch(
-  entry: Pick<Entry, "index" | "term">,
-  row: LogRow,
-  producer: ProducerTuple,
-): ProducerBatch {
-  const { index, term } = entry;
-  const { start, count, timestamp } = row;
-  return { index, term, epoch: producer.epoch, seq: producer.seq, start, count, timestamp };
+  const { ageMs, bytes, records } = state.retention;
+  return [state.ttlSeconds, state.expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
 }
 
 /** The last index once `persist` is written to a log that ends at `lastIndex`. Throws `StorageError`. */
@@ -101,7 +88,7 @@ export function lastIndexAfter({ truncateFrom, snapshot, append }: Persist, last
   return last;
 }
 
-/** A snapshot's rows have gaps, but come after the present ones. */
+/** A snapshot's rows have gaps, but come after the existing rows. */
 function lastAfterSnapshot({ mark, rows }: SnapshotWrite, lastIndex: number): number {
   let last = lastIndex;
   for (const row of rows) {
@@ -139,13 +126,13 @@ export function toStoredBatch({ index, data }: Entry): StoredBatch {
   return { start, timestamp, count: batch.count, records: batch.records };
 }
 
-/** Whether only the producer of a batch is left of it. */
+/** Whether a batch has lost its records, so that only its producer is left. */
 export function hasLostRecords({ kind, data }: Entry): boolean {
   const batch = kind === "command" ? batchOf(decodeLogEntry(data)) : null;
   return batch !== null && batch.count > 0 && batch.records.length === 0;
 }
 
-/** The volume that a row tells of. Throws `StorageError` for any other row. */
+/** The volume that a row describes. Throws `StorageError` for any other row. */
 export function toVolumeOf({ index, data }: Entry): Volume {
   const logged = decodeLogEntry(data);
   if (logged.kind === "archive") return logged.volume;
@@ -159,7 +146,7 @@ export function toDocumentValue({ index, data }: Entry): Uint8Array | null {
   throw new StorageError("damaged-entry", `entry ${index} holds no document`, index);
 }
 
-/** The kind of a row: that of its log entry, but with a kind of its own for changes that trim. */
+/** A row has the kind of its log entry, but a change that trims has a kind of its own. */
 export type RowKind = Exclude<EntryKind, "command"> | LogEntry["kind"] | "trim";
 
 interface RowTraits {
@@ -173,7 +160,7 @@ interface RowTraits {
   readonly frees: boolean;
 }
 
-/** The traits of each kind that the statements need. A row of another kind is damaged. */
+/** The traits of each kind of row, from which the statements are built. A row of any other kind is damaged. */
 const rowKinds = {
   noop: { entry: "noop", life: null, touches: false, frees: false },
   configuration: { entry: "configuration", life: null, touches: false, frees: false },
@@ -186,13 +173,13 @@ const rowKinds = {
   archive: { entry: "command", life: "goes on", touches: false, frees: true },
 } as const satisfies Readonly<Record<RowKind, RowTraits>>;
 
-/** Only a batch: the one kind that compaction can skip, and that an index leaves out. */
+/** A row with only a batch: the one kind that compaction can skip, and that an index leaves out. */
 export const PLAIN = "append" satisfies RowKind;
 
-/** A row that tells of a volume of the archive. */
+/** A row that describes a volume of the archive. */
 export const VOLUME = "archive" satisfies RowKind;
 
-/** The traits of a row's kind; null if this program knows no such kind. */
+/** The traits of a row's kind; null if this version knows no such kind. */
 export function traitsOf(kind: string): RowTraits | null {
   return Object.hasOwn(rowKinds, kind) ? rowKinds[kind as RowKind] : null;
 }

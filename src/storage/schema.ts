@@ -5,7 +5,7 @@ import { VOLUME } from "./row.ts";
 /**
  * The node's own state.
  *
- * - `sleep_…` is the mark of a node that sleeps; all null while it is awake. `sleep_absent` has the ids of absent peers, if any.
+ * - `sleep_…` is the sleep mark; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
  * - Rows up to `judged_index` were judged, and the rows that they made dead are removed.
  * - `removal` has a row once the node knows that it was removed.
  * - `ballast`: `until` counts the bytes of a row and of those before. It has no row only after it was dropped.
@@ -39,7 +39,8 @@ const node = `
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if a life begins, changes or ends, `key` if a document changes.
  * - `frees` is 1 if records may be dead after a row, else null.
- * - `removes` is 1 if the row removes a document, else null. Such rows stay, so `entries_by_key` keeps them apart, and lists skip them.
+ * - `removes` is 1 if the row removes a document, else null. Such rows stay, so `entries_by_key` keeps them apart,
+ *   and lists skip them.
  * - `data` comes last, so that reading the other columns never touches its pages.
  * - `entries_by_living_name` leaves out deletions, whose rows stay too.
  * - `entries_by_log` keeps documents apart. Rows read are billed, so no search may step over their thousands of versions.
@@ -84,9 +85,10 @@ const entries = `
 /**
  * Tables that save searches in `entries`.
  *
- * - `volumes`: up to which record each volume of the archive reaches. The row of its entry has the rest, and takes this one with it.
- * - `emptied`: up to which record the batches of a log have lost their records, or are gone. Those of producers stay without records,
- *   so there can be millions that need not be looked at again.
+ * - `volumes`: the record up to which each volume reaches. The row of its entry has the rest, and a trigger removes both
+ *   together.
+ * - `emptied`: the record up to which a log's batches are gone or have lost their records. The last batch of each producer
+ *   stays without records, so there can be millions that need not be read again.
  */
 const shortcuts = `
   CREATE TABLE volumes (idx INTEGER PRIMARY KEY, log INTEGER NOT NULL, until INTEGER NOT NULL) STRICT;
@@ -102,15 +104,15 @@ const schemaVersion = `
 `;
 
 /**
- * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read decision 17 before you
- * add one: it ends the way back to the last release, and it must not read all rows of `entries`.
+ * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read decision 17
+ * before you add one: it rules out a rollback to the last release, and it must not read all rows of `entries`.
  */
 const migrations: readonly string[] = [schemaVersion + node + entries + shortcuts];
 
-/** A condition for the rows of a log that are no documents. Only in this form does SQLite find them by their `start`. */
+/** A condition for the rows of a log that are not documents. Only in this form does SQLite find them by their `start`. */
 export const isNoDocument = "(key IS NULL) = 1";
 
-/** Conditions for the rows that set a document, and for those that remove one. SQLite finds rows by `key` only with one of them. */
+/** Conditions for rows that set a document, and for rows that remove one. SQLite finds rows by `key` only with one of them. */
 export const documentRows = { setting: "(removes IS NULL) = 1", removing: "(removes IS NULL) = 0" } as const;
 
 /** An expression for the index of a document's last row up to `upTo`; 0 if it has none. */
@@ -132,7 +134,7 @@ export function lastRowOf(log: string, upTo: string): string {
 export const hasSchema = (sql: Sql): boolean =>
   sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'schema_version' LIMIT 1").toArray().length > 0;
 
-/** Brings the schema to this program's version, in the caller's transaction. Throws `StorageError`. */
+/** Brings the schema to the newest version, in the caller's transaction. Throws `StorageError`. */
 export function migrate(sql: Sql): void {
   const version = hasSchema(sql) ? readVersion(sql) : 0;
   if (version > migrations.length) {

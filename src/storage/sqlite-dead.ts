@@ -4,21 +4,56 @@ import type { LogView } from "../log/view.ts";
 import { createEntry } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import type { Sql, SqlValue } from "./database.ts";
-import type { CompactedRows, Milestone, Unread } from "./dead.ts";
-import { PLAIN, VOLUME } from "./row.ts";
+import { PLAIN, type RowKind, VOLUME } from "./row.ts";
 import { isNoDocument, lastRowOfDocument } from "./schema.ts";
 import { type EntryRow, entryColumns, intactEntry } from "./sqlite-entries.ts";
 import { isFreeing, limitTo } from "./sqlite-reads.ts";
 
-/** In the column `swept` of a row: its records are gone. */
-export const EMPTIED = 0;
+export interface StateChange {
+  readonly log: LogId;
+  readonly name: string;
+  readonly timestamp: number;
+}
+
+/** The facts of a milestone, by its kind. */
+interface Details {
+  readonly noop: object;
+  readonly configuration: object;
+  readonly create: { readonly log: LogId; readonly name: string };
+  readonly alter: StateChange;
+  readonly trim: StateChange;
+  readonly delete: StateChange;
+  readonly archive: StateChange;
+  readonly document: { readonly log: LogId; readonly key: string };
+}
+
+type MilestoneKind = Exclude<RowKind, typeof PLAIN>;
+
+/** A compacted row that is more than a batch. */
+export type Milestone = {
+  readonly [K in MilestoneKind]: { readonly index: Index; readonly kind: K } & Details[K];
+}[MilestoneKind];
+
+/** Batches of one life that can't be read any more, or are read from volumes. */
+interface Unread {
+  readonly log: LogId;
+  /** The batches that end at or before this record; infinite: all. */
+  readonly until: number;
+  /** The row of the life's state. It is kept, even if it is also the row of a volume. */
+  readonly stateIndex: Index;
+  /** A producer's last batch is kept without its records, unless it was appended before this time. Infinite: none is kept. */
+  readonly producersBefore: number;
+}
+
+/** The value of the column `swept` for a row whose records are gone. */
+const EMPTIED = 0;
 
 /** Batches of the log ?2 that end at ?3 or before, up to the entry ?4. */
 const isUnread = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNoDocument} AND idx <= ?4`;
 
 type MilestoneRow = {
   idx: number;
-  kind: Milestone["kind"];
+  kind: MilestoneKind;
   log: number;
   name: string;
   key: string;
@@ -45,42 +80,14 @@ type EmptiedRow = {
 const emptiedColumns = `idx, term, log, start, count, bytes, timestamp,
   producer AS id, producer_epoch AS epoch, producer_seq AS seq`;
 
-/** Leaves of a producer's batch what its columns say, and no records. */
-function emptyRow(sql: Sql, { idx, term, id, epoch, seq, ...rest }: EmptiedRow): void {
-  const [log, start, records] = [toIndex(rest.log), toSeq(rest.start), new Uint8Array(0)];
-  const left = encodeLogEntry({ ...rest, kind: PLAIN, log, start, producer: { id, epoch, seq }, records });
-  const { data, checksum } = createEntry(toIndex(idx), term, "command", left);
-  const update = `UPDATE entries SET data = ?, checksum = ?, swept = ${EMPTIED} WHERE idx = ?`;
-  sql.exec(update, data, checksum, idx);
-}
-
-/** Up to which record the batches of a log have lost their records, or are gone. */
-const readEmptied = (sql: Sql, log: LogId): number =>
-  sql.exec<{ until: number }>("SELECT until FROM emptied WHERE log = ?", log).toArray()[0]?.until ?? 0;
-
-/** Writes a row again that has lost its records already. False: it has not. */
-export function emptyAgain(sql: Sql, index: Index): boolean {
-  const [row] = sql
-    .exec<EmptiedRow>(`SELECT ${emptiedColumns} FROM entries WHERE idx = ? AND swept = ${EMPTIED}`, index)
-    .toArray();
-  if (row !== undefined) emptyRow(sql, row);
-  return row !== undefined;
-}
-
-/** An append that also changed its log's state, as a plain append. Any other entry stays as it is. */
-export function withoutState(entry: Entry): Entry {
-  const logged = entry.kind === "command" ? decodeLogEntry(entry.data) : null;
-  if (logged?.kind !== "alter" || logged.batch === null) return entry;
-  const { log, start, bytes, timestamp, producer, batch } = logged;
-  const plain = encodeLogEntry({ kind: PLAIN, log, start, bytes, timestamp, producer, ...batch });
-  return createEntry(entry.index, entry.term, "command", plain);
-}
-
-/** A replaced state may stay in a row that is this many times as large. To write a large batch again would cost more than it saves. */
+/** A replaced state stays in a row that is this many times as large: rewriting a large batch costs more than it saves. */
 const dataPerState = 16;
 
-/** The compacted rows of a node, up to `upTo`, in its database. */
-export class SqliteCompactedRows implements CompactedRows {
+/**
+ * The compacted rows of a node, up to `upTo`, with the operations that `removeDeadRows` needs. A method that takes `rowsMax`
+ * removes at most that many rows, and returns how many.
+ */
+export class CompactedRows {
   readonly #sql: Sql;
   readonly #upTo: Index;
 
@@ -89,6 +96,7 @@ export class SqliteCompactedRows implements CompactedRows {
     this.#upTo = upTo;
   }
 
+  /** The first milestone in (after, upTo]. */
   next(after: Index, upTo: Index): Milestone | null {
     const [row] = this.#sql
       .exec<MilestoneRow>(
@@ -107,6 +115,7 @@ export class SqliteCompactedRows implements CompactedRows {
     return this.#newest("kind = 'configuration' AND idx < ?", index);
   }
 
+  /** The newest row before `index` with a state of this life. */
   stateBefore(log: LogId, index: Index): Index | null {
     return this.#newest("log = ? AND name IS NOT NULL AND idx < ?", log, index);
   }
@@ -122,6 +131,7 @@ export class SqliteCompactedRows implements CompactedRows {
     return row === undefined ? null : toIndex(row.idx);
   }
 
+  /** The newest life of a name that has a row before `index`. */
   lifeBefore(name: string, index: Index): LogId | null {
     const [row] = this.#sql
       .exec<{ log: number }>(
@@ -133,7 +143,7 @@ export class SqliteCompactedRows implements CompactedRows {
     return row === undefined ? null : toIndex(row.log);
   }
 
-  /** Goes from life to life by an index, so it reads only one row a life. */
+  /** At most `max` lives that have rows, but none with a state. It steps through all lives by an index, one row for each. */
   strays(max: number): readonly LogId[] {
     const rows = this.#sql
       .exec(
@@ -154,6 +164,7 @@ export class SqliteCompactedRows implements CompactedRows {
     this.#sql.exec("DELETE FROM entries WHERE idx = ?", index);
   }
 
+  /** Reduces a row with a state to its batch or its producer's tuple. Removes a row that has neither. */
   retire(index: Index): void {
     const removed = this.#delete(
       `idx = ?2 AND count = 0 AND producer IS NULL AND kind <> '${VOLUME}'`,
@@ -162,7 +173,7 @@ export class SqliteCompactedRows implements CompactedRows {
     );
     if (removed > 0) return;
     this.#dropState(index);
-    // The row of a volume stays one. Without a start, it is not among the batches.
+    // The row of a volume keeps its kind. Without a start, it is not among the batches.
     const kept = `kind = iif(kind = '${VOLUME}', kind, '${PLAIN}'), start = iif(kind = '${VOLUME}', NULL, start)`;
     const bare = `name = NULL, source = NULL, swept = NULL, state = NULL, frees = NULL`;
     this.#sql.exec(`UPDATE entries SET ${kept}, ${bare} WHERE idx = ?`, index);
@@ -180,6 +191,7 @@ export class SqliteCompactedRows implements CompactedRows {
     this.#sql.exec("UPDATE entries SET data = ?, checksum = ? WHERE idx = ?", data, checksum, index);
   }
 
+  /** Takes a fork out of the forks of its source. Its state still names the source. */
   detach(fork: LogId): void {
     this.#sql.exec(
       "UPDATE entries SET source = NULL WHERE log = ? AND name IS NOT NULL AND +source IS NOT NULL",
@@ -187,6 +199,7 @@ export class SqliteCompactedRows implements CompactedRows {
     );
   }
 
+  /** Removes the rows of a life. The rows by which it is found go last. */
   removeLife(log: LogId, rowsMax: number): number {
     this.#sql.exec("DELETE FROM emptied WHERE log = ?", log);
     // In two steps, because an order would make each call read all rows of the life.
@@ -199,6 +212,7 @@ export class SqliteCompactedRows implements CompactedRows {
     return this.#delete("log = ?2 AND key IS NOT NULL AND idx <= ?3", rowsMax, log, this.#upTo);
   }
 
+  /** Removes batches, oldest first. Of a producer's last batch it removes only the records. */
   removeBatches(unread: Unread, rowsMax: number): number {
     const removed = this.#deleteOld(unread, rowsMax);
     return removed < rowsMax ? removed + this.#reduceNext(unread, rowsMax - removed) : removed;
@@ -215,8 +229,8 @@ export class SqliteCompactedRows implements CompactedRows {
   }
 
   /**
-   * Removes the next batches that have records. A producer's last one stays without them, so that a retry is recognized. Goes on
-   * where the last call ended, because millions of such rows may be left before.
+   * Removes the next batches that have records. A producer's last batch stays without them, so that a retry is recognized.
+   * It continues where the last call ended, because millions of such rows may lie before.
    */
   #reduceNext({ log, until }: Unread, rowsMax: number): number {
     const next = this.#sql
@@ -277,7 +291,38 @@ export class SqliteCompactedRows implements CompactedRows {
   }
 }
 
-/** Logs that are counted. More than that are rarely changed at once, and to count takes time. */
+/** Rewrites a producer's batch from its columns, without records. */
+function emptyRow(sql: Sql, { idx, term, id, epoch, seq, ...rest }: EmptiedRow): void {
+  const [log, start, records] = [toIndex(rest.log), toSeq(rest.start), new Uint8Array(0)];
+  const left = encodeLogEntry({ ...rest, kind: PLAIN, log, start, producer: { id, epoch, seq }, records });
+  const { data, checksum } = createEntry(toIndex(idx), term, "command", left);
+  const update = `UPDATE entries SET data = ?, checksum = ?, swept = ${EMPTIED} WHERE idx = ?`;
+  sql.exec(update, data, checksum, idx);
+}
+
+/** Up to which record the batches of a log have lost their records, or are gone. */
+const readEmptied = (sql: Sql, log: LogId): number =>
+  sql.exec<{ until: number }>("SELECT until FROM emptied WHERE log = ?", log).toArray()[0]?.until ?? 0;
+
+/** Rewrites a row that has lost its records already. False: it is not such a row. */
+export function emptyAgain(sql: Sql, index: Index): boolean {
+  const [row] = sql
+    .exec<EmptiedRow>(`SELECT ${emptiedColumns} FROM entries WHERE idx = ? AND swept = ${EMPTIED}`, index)
+    .toArray();
+  if (row !== undefined) emptyRow(sql, row);
+  return row !== undefined;
+}
+
+/** An append that also changed its log's state, as a plain append. Any other entry stays as it is. */
+export function withoutState(entry: Entry): Entry {
+  const logged = entry.kind === "command" ? decodeLogEntry(entry.data) : null;
+  if (logged?.kind !== "alter" || logged.batch === null) return entry;
+  const { log, start, bytes, timestamp, producer, batch } = logged;
+  const plain = encodeLogEntry({ kind: PLAIN, log, start, bytes, timestamp, producer, ...batch });
+  return createEntry(entry.index, entry.term, "command", plain);
+}
+
+/** The most logs that are counted. Counting takes time, and more logs rarely change at once. */
 const logsMax = 1_000;
 
 /** As `Storage.deadBytes`. `view` is as of `upTo`; the rows up to `judgedIndex` have no dead records left. */
@@ -293,7 +338,7 @@ export function readDeadBytes(sql: Sql, view: LogView, judgedIndex: Index, upTo:
   return Array.from(logs, ([log]) => toIndex(log)).reduce((sum, log) => sum + deadBytesOf(sql, view, log), 0);
 }
 
-/** From the first batch that is whole up to the last one that is trimmed. Each batch counts all bytes before it. */
+/** Counts from the first batch that still has records to the last one that is trimmed. `bytes` of a row is a running total. */
 function deadBytesOf(sql: Sql, view: LogView, log: LogId): number {
   const life = view.lifeOf(log);
   if (life === null) return 0;

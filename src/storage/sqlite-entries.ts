@@ -3,7 +3,7 @@ import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
 import { StorageError } from "./contract.ts";
 import type { Sql, SqlValue } from "./database.ts";
-import { assertNoGap, isSwept, type LogRow, traitsOf } from "./row.ts";
+import { isSwept, type LogRow, traitsOf } from "./row.ts";
 
 const insert = `INSERT INTO entries
   (idx, term, kind, log, name, key, start, count, bytes, timestamp, producer, producer_epoch, producer_seq,
@@ -22,7 +22,7 @@ export function insertEntry(sql: Sql, entry: Entry, row: LogRow | null): void {
   sql.exec(insert, index, term, row?.kind ?? kind, ...columnsOf(row), checksum, stateOf(row), data, frees);
 }
 
-/** Whether records may be dead after a new row. If a log's time was over, the next one of its name ends it. */
+/** Whether records may be dead after a new row. An expired log is ended by the row that creates the next life of its name. */
 function isFreeing(sql: Sql, { kind, name }: LogRow): boolean {
   const traits = traitsOf(kind);
   if (traits?.life !== "begins") return traits?.frees === true;
@@ -43,11 +43,7 @@ function columnsOf(row: LogRow | null): readonly SqlValue[] {
 const stateOf = (row: LogRow | null): Uint8Array | null =>
   row === null || row.state === null ? null : encodeLogState(row.state);
 
-export function deleteEntriesFrom(sql: Sql, index: Index): void {
-  sql.exec("DELETE FROM entries WHERE idx >= ?", index);
-}
-
-/** The log may end with a snapshot whose last rows are left out. */
+/** The last index. The log may end with a snapshot whose last rows are left out. */
 export function readLastIndex(sql: Sql): number {
   return sql
     .exec<{ last: number }>(
@@ -75,13 +71,6 @@ export function readConfiguration(sql: Sql, upTo: Index): Entry | null {
   return row === undefined ? null : toEntry(row);
 }
 
-/** As `LogReader.entries`. Throws `StorageError` for one that is damaged or missing. */
-export function readEntries(sql: Sql, from: Index, to: Index, bytesMax: number): readonly Entry[] {
-  const entries = readRows(sql, from, to, bytesMax, to - from + 1);
-  assertNoGap(entries, from);
-  return entries;
-}
-
 /** As `LogReader.rows`. Throws `StorageError` for one that is damaged. */
 export function readRows(
   sql: Sql,
@@ -94,16 +83,16 @@ export function readRows(
   return Array.from(readRaw(sql, from, last), toEntry);
 }
 
-/** The rows from `from` to `to`, as they are. */
+/** The rows from `from` to `to`, unchecked. */
 export const readRaw = (sql: Sql, from: number, to: number): Iterable<EntryRow> =>
   sql
     .exec(`SELECT ${entryColumns} FROM entries WHERE idx BETWEEN ? AND ? ORDER BY idx`, from, to)
     .raw<EntryRow>();
 
 /**
- * A first query finds where to cut, a second one reads the data. A half-read cursor would keep the table locked, and
- * reading it to its end could need too much memory. The window function yields rows in order as it goes, so SQLite
- * reads no further than the cut.
+ * Finds where to cut, so that a second query can read the data. One query would not do: a half-read cursor keeps the table
+ * locked, and reading it to its end could need too much memory. The window function yields rows in order as it goes, so
+ * SQLite reads no further than the cut.
  */
 export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, countMax: number): number {
   const [beyond] = sql

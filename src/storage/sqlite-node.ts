@@ -10,9 +10,9 @@ import {
 import { type Boot, StorageError } from "./contract.ts";
 import type { Sql, SqlValue } from "./database.ts";
 
-/** How many of the last rows are compared with their neighbours at start … */
+/** How many of the last rows are compared with their neighbours at start. */
 const checkedRows = 256;
-/** … and if the node sleeps: it stopped in good order, and may start for each request. */
+/** A sleeping node checks fewer rows: it stopped in good order, and may start again for each request. */
 const checkedRowsAsleep = 8;
 
 export function insertNode(sql: Sql, identity: Identity): void {
@@ -46,18 +46,15 @@ export function updateSnapshot(sql: Sql, { index, term, readableIndex }: Snapsho
   );
 }
 
-type Judged = Pick<SnapshotMark, "index" | "readableIndex"> & { readonly judgedIndex: Index };
-
-type JudgedRow = Pick<NodeRow, "snapshot_index" | "readable_index"> & { judged_index: number };
+type JudgedRow = { snapshot_index: number; readable_index: number; judged_index: number };
 
 /** How far rows can be dead, how far a snapshot reached, and how far rows were judged. */
-export function readJudged(sql: Sql): Judged {
+export function readJudged(sql: Sql): Record<"index" | "readableIndex" | "judgedIndex", Index> {
   const row = sql.exec<JudgedRow>("SELECT snapshot_index, readable_index, judged_index FROM node").one();
-  const { snapshot_index, readable_index, judged_index } = row;
   return {
-    index: toIndex(snapshot_index),
-    readableIndex: toIndex(readable_index),
-    judgedIndex: toIndex(judged_index),
+    index: toIndex(row.snapshot_index),
+    readableIndex: toIndex(row.readable_index),
+    judgedIndex: toIndex(row.judged_index),
   };
 }
 
@@ -84,8 +81,8 @@ export function readBoot(sql: Sql): Boot {
 }
 
 /**
- * Whether the node still sleeps by its mark. Within a term, a log that goes on after a mark is never cut back to it: the
- * node held the same log as its leader.
+ * Whether the sleep mark is still in force. Within a term, a log that has grown beyond a mark is never cut back to it,
+ * because the node held the same log as its leader.
  */
 const isInForce = ({ sleepMark, hardState }: StoredNode, lastIndex: number): boolean =>
   sleepMark?.index === lastIndex && sleepMark.term === hardState.currentTerm;
@@ -152,7 +149,7 @@ function parseIdentity(json: string): Identity {
   }
 }
 
-/** Of the rows that can be replicated as entries; 0 if there are none. */
+/** The ends of the rows that can be replicated as entries; 0 if there are none. */
 function readEnds(sql: Sql, after: Index): { first: number; last: number; lastTerm: number } {
   return sql
     .exec<{ first: number; last: number; lastTerm: number }>(
@@ -165,8 +162,8 @@ function readEnds(sql: Sql, after: Index): { first: number; last: number; lastTe
 }
 
 /**
- * After the snapshot, neighbours have adjacent indexes, and terms never decrease. Checks only the newest rows, where a
- * fault of the last writes would be, because an object starts often and its log is long. Readers check the rest.
+ * Checks that neighbours after the snapshot have adjacent indexes, and that terms never decrease. An object starts often and
+ * its log is long. So this checks only the newest rows, where a fault of the last writes would be. Readers check the rest.
  */
 function checkNeighbours(sql: Sql, snapshot: SnapshotMark, after: number): void {
   const rows = sql

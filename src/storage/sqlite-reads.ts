@@ -15,9 +15,7 @@ import { kindIn, toVolumeOf, traitsOf } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf } from "./schema.ts";
 import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
 
-/**
- * With a bare `LIMIT ?` SQLite plans by its value, and so prepares the statement again at each use, at twice the cost.
- */
+/** With a bare `LIMIT ?`, SQLite plans by the value, and prepares the statement again at each use: twice the cost. */
 export const limitTo = (parameter: number) => `LIMIT CAST(?${parameter} AS INTEGER)`;
 
 const isBeginning = kindIn(({ life }) => life === "begins");
@@ -52,8 +50,8 @@ export function readBatchEntries(sql: Sql, range: BatchRange): readonly Entry[] 
 }
 
 /**
- * Sizes are read first, for the same reason as in `readEntries`. They come in growing parts, because a few large batches
- * can fill a page.
+ * Sizes are read first, for the reason given at `lastWithin`. They come in growing steps, because a few large batches can
+ * fill a page.
  */
 function* readSizes(sql: Sql, range: BatchRange): Iterable<SizeRow> {
   let { from } = range;
@@ -84,10 +82,7 @@ function readSomeSizes(sql: Sql, { log, from, until, upTo }: BatchRange, limit: 
   return [...rows];
 }
 
-/**
- * As `Storage.names`. UTF-8 has no byte FF, so all names that begin with `prefix` sort before `prefix` followed by that
- * byte.
- */
+/** As `Storage.names`. UTF-8 has no byte FF, so all names with `prefix` sort before `prefix` followed by that byte. */
 export function readNames(sql: Sql, { prefix, after, limit, upTo }: NameRange): readonly string[] {
   const rows = sql
     .exec(
@@ -121,13 +116,16 @@ export function readForkNames(sql: Sql, source: LogId, limit: number, upTo: Inde
       upTo,
     )
     .raw<[name: string]>();
-  // Fewer than `limit`, so they are sorted here.
+  // There are at most `limit` names, so they are sorted here.
   return Array.from(rows, ([name]) => name).sort();
 }
 
 type HeadRow = [...life: LifeRow, seq: number, bytes: number, timestamp: number];
 
-/** As `Storage.heads`. One statement: to begin one costs more than to read a row. Their number is not limited in JSON. */
+/**
+ * As `Storage.heads`. It is one statement, because starting one costs more than reading a row. The names are bound as JSON,
+ * which does not limit their number.
+ */
 export function readHeads(sql: Sql, names: readonly string[], upTo: Index): readonly LogHead[] {
   const rows = sql
     .exec(
@@ -154,7 +152,7 @@ function firstKey(isAfter: string): string {
   return `nullif(min(${first(documentRows.setting)}, ${first(documentRows.removing)}), x'')`;
 }
 
-/** As `Storage.holdings`. Goes from key to key, past their older versions. */
+/** As `Storage.holdings`. It steps from key to key, past their older versions. */
 export function readHoldings(sql: Sql, { prefix, after, limit, upTo }: NameRange): readonly Holding[] {
   const rows = sql
     .exec<{ name: string; documents: number; forks: number }>(
@@ -243,7 +241,6 @@ export function toLives(rows: SqlCursor<Record<string, SqlValue>>): Life[] {
   return Array.from(rows.raw<LifeRow>(), toLife);
 }
 
-/** The life in the columns of `lifeColumns`. */
 function toLife([idx, kind, log, name, bytes]: LifeRow): Life {
   const state = decodeLogState(new Uint8Array(bytes));
   return { id: toIndex(log), name, deleted: traitsOf(kind)?.life === "ends", state, index: toIndex(idx) };

@@ -174,9 +174,10 @@ export function readDocuments(sql: Sql, range: DocumentRange): readonly Document
 }
 
 const firstKey = (isAfter: string): string =>
-  `(SELECT min(key) FROM entries WHERE log = ?1 AND ${documentRows.setting} AND ${isAfter} AND key < ?2 || CAST(x'FF' AS TEXT) AND idx <= ?5)`;
+  `(SELECT min(key) FROM entries WHERE log = ?1 AND ${documentRows.setting} AND ${isAfter}
+      AND key < ?2 || CAST(x'FF' AS TEXT) AND idx <= ?5)`;
 
-/** Goes from key to key, past their older versions. It meets a removed document only until compaction has dropped its last value. */
+/** Steps from key to key, past their older versions. It meets a removed document only until compaction drops its last value. */
 function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: DocumentRange): DocumentRow[] {
   const rows = sql
     .exec(

@@ -18,16 +18,14 @@ import {
 } from "./contract.ts";
 import type { Database, Sql } from "./database.ts";
 import { removeDeadRows } from "./dead.ts";
-import { hasLostRecords, lastIndexAfter, PLAIN, toLogRow, toStoredBatch } from "./row.ts";
+import { assertNoGap, hasLostRecords, lastIndexAfter, PLAIN, toLogRow, toStoredBatch } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
-import { emptyAgain, readDeadBytes, SqliteCompactedRows, withoutState } from "./sqlite-dead.ts";
+import { CompactedRows, emptyAgain, readDeadBytes, withoutState } from "./sqlite-dead.ts";
 import {
-  deleteEntriesFrom,
   insertEntry,
   intactEntry,
   lastWithin,
   readConfiguration,
-  readEntries,
   readLastIndex,
   readRaw,
   readRows,
@@ -125,7 +123,7 @@ export class SqliteStorage implements Storage {
     const { hardState, sleep, truncateFrom, snapshot, append } = persist;
     if (hardState !== null) updateHardState(this.#sql, hardState);
     if (sleep !== null && !voidsMark(persist)) updateSleep(this.#sql, sleep, persist.notes ?? null);
-    if (truncateFrom !== null) deleteEntriesFrom(this.#sql, truncateFrom);
+    if (truncateFrom !== null) this.#sql.exec("DELETE FROM entries WHERE idx >= ?", truncateFrom);
     for (const row of snapshot?.rows ?? []) this.#insert(row);
     if (snapshot !== null) updateSnapshot(this.#sql, snapshot.mark);
     for (const entry of append) this.#insert(entry);
@@ -148,7 +146,7 @@ export class SqliteStorage implements Storage {
   removeDead(rowsMax: number): boolean {
     return this.#asOne(() => {
       const { judgedIndex, ...mark } = readJudged(this.#sql);
-      const rows = new SqliteCompactedRows(this.#sql, mark.index);
+      const rows = new CompactedRows(this.#sql, mark.index);
       const judged = removeDeadRows(rows, this.view(mark.index), judgedIndex, mark, rowsMax);
       if (judged > judgedIndex) updateJudged(this.#sql, judged);
       return judged === mark.index;
@@ -156,7 +154,12 @@ export class SqliteStorage implements Storage {
   }
 
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked {
-    return checkRows(this.#sql, after, upTo, bytesMax, countMax);
+    const from = toIndex(after + 1);
+    const last = toIndex(lastWithin(this.#sql, from, upTo, bytesMax, countMax));
+    const damaged = Array.from(readRaw(this.#sql, from, last))
+      .filter((row) => intactEntry(row) === null)
+      .map(([idx]) => toIndex(idx));
+    return { upTo: last, damaged: damaged.filter((index) => !emptyAgain(this.#sql, index)) };
   }
 
   repair(copy: Entry): boolean {
@@ -172,7 +175,9 @@ export class SqliteStorage implements Storage {
   }
 
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
-    return readEntries(this.#sql, from, to, bytesMax);
+    const entries = readRows(this.#sql, from, to, bytesMax, to - from + 1);
+    assertNoGap(entries, from);
+    return entries;
   }
 
   rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] {
@@ -246,19 +251,9 @@ function isOneStatement({ hardState, sleep, truncateFrom, snapshot, append }: Pe
   return isOnlyAppend && append.length === 1;
 }
 
-/** As `Storage.check`. */
-function checkRows(sql: Sql, after: Index, upTo: Index, bytesMax: number, countMax: number): Checked {
-  const from = toIndex(after + 1);
-  const last = toIndex(lastWithin(sql, from, upTo, bytesMax, countMax));
-  const damaged = Array.from(readRaw(sql, from, last))
-    .filter((row) => intactEntry(row) === null)
-    .map(([idx]) => toIndex(idx));
-  return { upTo: last, damaged: damaged.filter((index) => !emptyAgain(sql, index)) };
-}
-
 /**
- * As `Storage.repair`. If the data is damaged, its checksum shows that the copy is of the same entry, and the other way round. A member
- * that is further may have removed the records of a batch that can still be read here.
+ * As `Storage.repair`. If the data is damaged, the checksum shows that the copy is of the same entry, and the other way
+ * round. A node that has compacted further may have removed the records of a batch that can still be read here.
  */
 function repairRow(sql: Sql, copy: Entry): boolean {
   const { index, term, checksum, data } = copy;
@@ -267,7 +262,7 @@ function repairRow(sql: Sql, copy: Entry): boolean {
   const isIntact = (): boolean =>
     Array.from(readRaw(sql, index, index)).every((row) => intactEntry(row) !== null);
   if (isIntact()) return true;
-  // The columns can show that it is the same batch, also if only one of the two members has dropped a replaced state from the row.
+  // The columns can show that it is the same batch, even if only one of the two nodes has dropped a replaced state from it.
   const plain = withoutState(copy);
   const row = toLogRow(plain);
   if (row?.kind !== PLAIN || hasLostRecords(plain)) return false;
@@ -278,7 +273,7 @@ function repairRow(sql: Sql, copy: Entry): boolean {
   return isIntact();
 }
 
-/** As `Storage.placeOf`. Decodes nothing, because that may be damaged too. */
+/** As `Storage.placeOf`. It decodes nothing, because the data may be damaged. */
 function readPlace(sql: Sql, index: Index): RowPlace | null {
   const [row] = sql
     .exec<{ name: string | null; end: number | null }>(

@@ -1,23 +1,9 @@
-import type { LogId, StoredBatch } from "../log/types.ts";
-import type { Document, Life, LogView } from "../log/view.ts";
-import type { Identity } from "../raft/configuration.ts";
-import type { Entry, Index, Term } from "../raft/types.ts";
-import type {
-  BatchRange,
-  Boot,
-  Checked,
-  DocumentRange,
-  Holding,
-  LogHead,
-  NameRange,
-  RowPlace,
-  Storage,
-  Write,
-} from "./contract.ts";
+import type { Entry } from "../raft/types.ts";
+import type { Storage } from "./contract.ts";
 
 /**
- * A storage that can write entries a moment later, so that messages can leave before: the platform's output gate holds only
- * what is sent after a write. Any other use of the storage writes them first, so it always sees them.
+ * A storage that can write entries a moment later, so that messages can leave first: the platform's output gate holds only
+ * what is sent after a write. Any other use of the storage writes the waiting entries first, so it always sees them.
  */
 export class WriteBehind implements Storage {
   readonly #storage: Storage;
@@ -44,120 +30,37 @@ export class WriteBehind implements Storage {
     return this.#storage;
   }
 
-  load(): Boot | null {
-    return this.#current.load();
-  }
-
-  /** Looks at no entry, so those that wait go on waiting. */
+  /** Reads no entry, so the waiting entries keep waiting. */
   assertCurrent(): void {
     this.#storage.assertCurrent();
   }
 
-  size(): number {
-    return this.#current.size();
-  }
-
-  prepare(identity: Identity): void {
-    this.#current.prepare(identity);
-  }
-
-  start(): void {
-    this.#current.start();
-  }
-
-  transaction<T>(body: () => T): T {
-    return this.#current.transaction(body);
-  }
-
-  write(persist: Write): void {
-    this.#current.write(persist);
-  }
-
-  removeDead(rowsMax: number): boolean {
-    return this.#current.removeDead(rowsMax);
-  }
-
-  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked {
-    return this.#current.check(after, upTo, bytesMax, countMax);
-  }
-
-  repair(copy: Entry): boolean {
-    return this.#current.repair(copy);
-  }
-
-  placeOf(index: Index): RowPlace | null {
-    return this.#current.placeOf(index);
-  }
-
-  lastFreeing(after: Index, upTo: Index): Index | null {
-    return this.#current.lastFreeing(after, upTo);
-  }
-
-  deadBytes(upTo: Index): number {
-    return this.#current.deadBytes(upTo);
-  }
-
-  view(upTo: Index): LogView {
-    return this.#current.view(upTo);
-  }
-
-  batches(range: BatchRange): readonly StoredBatch[] {
-    return this.#current.batches(range);
-  }
-
-  batchEntries(range: BatchRange): readonly Entry[] {
-    return this.#current.batchEntries(range);
-  }
-
-  hasVolumes(): boolean {
-    return this.#current.hasVolumes();
-  }
-
-  names(range: NameRange): readonly string[] {
-    return this.#current.names(range);
-  }
-
-  forkNames(source: LogId, limit: number, upTo: Index): readonly string[] {
-    return this.#current.forkNames(source, limit, upTo);
-  }
-
-  holdings(range: NameRange): readonly Holding[] {
-    return this.#current.holdings(range);
-  }
-
-  heads(names: readonly string[], upTo: Index): readonly LogHead[] {
-    return this.#current.heads(names, upTo);
-  }
-
-  documents(range: DocumentRange): readonly Document[] {
-    return this.#current.documents(range);
-  }
-
-  touched(after: Index, upTo: Index): readonly LogId[] {
-    return this.#current.touched(after, upTo);
-  }
-
-  freed(after: Index, upTo: Index): readonly LogId[] {
-    return this.#current.freed(after, upTo);
-  }
-
-  swept(after: Index, limit: number, upTo: Index): readonly Life[] {
-    return this.#current.swept(after, limit, upTo);
-  }
-
-  term(index: Index): Term | null {
-    return this.#current.term(index);
-  }
-
-  entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
-    return this.#current.entries(from, to, bytesMax);
-  }
-
-  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] {
-    return this.#current.rows(from, to, bytesMax, countMax);
-  }
-
-  configuration(upTo: Index): Entry | null {
-    return this.#current.configuration(upTo);
-  }
+  readonly load: Storage["load"] = () => this.#current.load();
+  readonly size: Storage["size"] = () => this.#current.size();
+  readonly prepare: Storage["prepare"] = (...args) => this.#current.prepare(...args);
+  readonly start: Storage["start"] = () => this.#current.start();
+  readonly transaction: Storage["transaction"] = (body) => this.#current.transaction(body);
+  readonly write: Storage["write"] = (...args) => this.#current.write(...args);
+  readonly removeDead: Storage["removeDead"] = (...args) => this.#current.removeDead(...args);
+  readonly check: Storage["check"] = (...args) => this.#current.check(...args);
+  readonly repair: Storage["repair"] = (...args) => this.#current.repair(...args);
+  readonly placeOf: Storage["placeOf"] = (...args) => this.#current.placeOf(...args);
+  readonly lastFreeing: Storage["lastFreeing"] = (...args) => this.#current.lastFreeing(...args);
+  readonly deadBytes: Storage["deadBytes"] = (...args) => this.#current.deadBytes(...args);
+  readonly view: Storage["view"] = (...args) => this.#current.view(...args);
+  readonly batches: Storage["batches"] = (...args) => this.#current.batches(...args);
+  readonly batchEntries: Storage["batchEntries"] = (...args) => this.#current.batchEntries(...args);
+  readonly hasVolumes: Storage["hasVolumes"] = () => this.#current.hasVolumes();
+  readonly names: Storage["names"] = (...args) => this.#current.names(...args);
+  readonly forkNames: Storage["forkNames"] = (...args) => this.#current.forkNames(...args);
+  readonly holdings: Storage["holdings"] = (...args) => this.#current.holdings(...args);
+  readonly heads: Storage["heads"] = (...args) => this.#current.heads(...args);
+  readonly documents: Storage["documents"] = (...args) => this.#current.documents(...args);
+  readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);
+  readonly freed: Storage["freed"] = (...args) => this.#current.freed(...args);
+  readonly swept: Storage["swept"] = (...args) => this.#current.swept(...args);
+  readonly term: Storage["term"] = (...args) => this.#current.term(...args);
+  readonly entries: Storage["entries"] = (...args) => this.#current.entries(...args);
+  readonly rows: Storage["rows"] = (...args) => this.#current.rows(...args);
+  readonly configuration: Storage["configuration"] = (...args) => this.#current.configuration(...args);
 }
