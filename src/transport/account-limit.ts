@@ -1,6 +1,7 @@
 /**
- * The limits of a Cloudflare account: four daily amounts of the free plan, and the spending limit. Only the message of an error tells
- * them apart. Sources (2026-12-25): https://developers.cloudflare.com/durable-objects/platform/pricing/ and …/spend-management/.
+ * The limits of a Cloudflare account: four daily amounts of the free plan, and the spending limit. Only an error's message
+ * tells them apart. Sources (2026-12-25): https://developers.cloudflare.com/durable-objects/platform/pricing/ and
+ * …/spend-management/.
  */
 export const accountLimits = ["requests", "duration", "rows-read", "rows-written", "spending"] as const;
 
@@ -25,9 +26,12 @@ const dayMs = 86_400_000;
 export function describeLimit(name: AccountLimit, now: number) {
   if (name === "spending") {
     const detail =
-      "The Cloudflare account has reached its spending limit for Durable Objects. That ends with the billing period, or when its owner raises the limit.";
+      "The Cloudflare account has reached its spending limit for Durable Objects. " +
+      "That ends with the billing period, or when its owner raises the limit.";
     return { name, until: null, detail };
   }
-  const detail = `The Cloudflare account has reached the free plan's daily limit of ${name.replace("-", " ")}. That ends at 00:00 UTC, or with the paid plan.`;
+  const detail =
+    `The Cloudflare account has reached the free plan's daily limit of ${name.replace("-", " ")}. ` +
+    "That ends at 00:00 UTC, or with the paid plan.";
   return { name, until: (Math.floor(now / dayMs) + 1) * dayMs, detail };
 }

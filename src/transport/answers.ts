@@ -61,7 +61,7 @@ export type DoneAnswer<R extends Request> =
         ? QueryAnswer<ResultOf<Q>>
         : Extract<Answer, { readonly kind: (typeof answerKinds)[R["kind"]][number] }>;
 
-/** Whether this program knows the request. A later version may send others. */
+/** Whether this version knows the request. A later version may send other kinds. */
 export function isKnown(request: Request): boolean {
   if (!Object.hasOwn(answerKinds, request.kind)) return false;
   if (request.kind === "query") return Object.hasOwn(resultKinds, request.query.kind);
@@ -73,7 +73,7 @@ function isKnownCommand({ kind }: Command): boolean {
   return Object.hasOwn(outcomeKinds, kind);
 }
 
-/** `answer`, if it can be an answer to `request`. Throws `CodecError` if not. */
+/** Returns `answer` with its exact type. Throws `CodecError` if it can't be an answer to `request`. */
 export function answerTo<R extends Request>(request: R, answer: Answer): AnswerOf<R> {
   if (!fits(request, answer)) throw new CodecError(`a ${request.kind} was answered with a ${answer.kind}`);
   return answer as AnswerOf<R>;

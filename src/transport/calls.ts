@@ -12,15 +12,15 @@ import type { Status } from "./status.ts";
 import { type After, Clocks, inTime } from "./time.ts";
 import { TransportError, toTransportError } from "./transport-error.ts";
 
-/** How long an answer may take beyond the time that the node has for it, ms. */
+/** How much longer than the node's own time limit the caller waits for an answer, ms. */
 const graceMs = 500;
 
-/** How long a node has to report its status, or to become a member, ms. */
+/** How long a node has for a call that is not a request, such as for its status, ms. */
 const controlTimeoutMs = 5_000;
 
 /**
- * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region
- * of a removed node may be unknown, and is then empty: that node was placed before.
+ * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region of a
+ * removed node may be unknown, and is then empty. Such a node was placed before.
  */
 export interface NodeAddress {
   readonly cluster: string;
@@ -40,12 +40,12 @@ export const paths = {
   socket: "/socket",
 } as const;
 
-/** The way to a node, for one object or one request of the Worker. A link that has failed stays broken. */
+/** A link to a node, for one object or one request of the Worker. A link that has failed stays broken. */
 export interface NodeLink {
-  /** Of the node, for errors. */
+  /** The node's name, for errors. */
   readonly name: string;
   readonly stub: DurableObjectStub;
-  /** For time limits; without it, each call has a timer of its own. */
+  /** Sets the time limits. Without it, each call has a timer of its own. */
   readonly after?: After;
 }
 
@@ -64,7 +64,7 @@ function openLink(
   return { name, stub: nodes.get(nodes.idFromName(name), { ...hint, retry }) };
 }
 
-/** Carries messages to a peer and brings its answers. Throws `TransportError`. */
+/** Sends messages to a peer and returns its answers. Throws `TransportError`. */
 export async function sendMessages(
   link: NodeLink,
   messages: readonly Message[],
@@ -77,8 +77,9 @@ export async function sendMessages(
 const clocks = new Clocks();
 
 /**
- * Asks one node, which answers within `timeoutMs`. `beganAt` of a request is on the caller's clock here. Throws `TransportError` if the
- * request may have been carried out. A limit of the account is always a `Failure`, so that a node can pass it on.
+ * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock. Throws
+ * `TransportError` if the request may have been carried out. A limit of the account is always a `Failure`, so that a node
+ * can pass it on.
  */
 export async function askNode<R extends Request>(
   link: NodeLink,
@@ -97,7 +98,7 @@ export async function askNode<R extends Request>(
   }
 }
 
-/** The same request, as it began by the clock of the node. */
+/** The same request, with `beganAt` on the node's clock. */
 function dated<R extends Request>(request: R, node: string, sentAt: number): R {
   if (request.kind !== "command" && request.kind !== "commands") return request;
   const { beganAt = sentAt } = request;
@@ -112,7 +113,7 @@ function isAboutTime(answer: Answer): boolean {
   );
 }
 
-/** A refusal that does not come from the node's program has no date. */
+/** A refusal by the platform or by an HTTP status has no `arrivedAt`. */
 async function askOnce<R extends Request>(
   link: NodeLink,
   request: R,
@@ -134,52 +135,51 @@ async function askOnce<R extends Request>(
 }
 
 /** Null for a node that belongs to no cluster. Throws `TransportError`. */
-export async function nodeStatus(
-  nodes: DurableObjectNamespace,
-  address: NodeAddress,
-): Promise<Status | null> {
-  return post(nodes, address, paths.status, "", controlTimeoutMs, parse<Status | null>);
+export function nodeStatus(nodes: DurableObjectNamespace, address: NodeAddress): Promise<Status | null> {
+  return post(nodes, address, paths.status, "", parse<Status | null>);
 }
 
-/** Makes a node a silent member. False if it has another identity already. Throws `TransportError`. */
+/** Gives a node its identity; it stays silent. False if it has another identity already. Throws `TransportError`. */
 export async function prepareNode(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
   identity: Identity,
 ): Promise<boolean> {
-  return post(nodes, address, paths.prepare, JSON.stringify(identity), controlTimeoutMs, parse<boolean>);
+  return post(nodes, address, paths.prepare, JSON.stringify(identity), parse<boolean>);
 }
 
 /** Starts a prepared node. False if it was never prepared. Throws `TransportError`. */
 export async function startNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<boolean> {
-  return post(nodes, address, paths.start, "", controlTimeoutMs, parse<boolean>);
+  return post(nodes, address, paths.start, "", parse<boolean>);
 }
 
-/** That a cluster is deleted, or serves again. */
+/** The news that a cluster is deleted, or serves again. */
 export interface Deletion {
   readonly cluster: string;
-  /** Grows with each change, so that a call that comes late undoes nothing. At least 1. */
+  /** Grows with each change, so that a late call undoes nothing. At least 1. */
   readonly version: number;
-  /** When its nodes erase all that they hold, ms since the epoch; null: never, because the cluster serves again. */
+  /** When its nodes erase their storage, ms since the epoch; null: never, because the cluster serves again. */
   readonly eraseAt: number | null;
-  /** They do it now: nobody can take the cluster back any more. */
+  /** The nodes erase their storage now: nobody can take the cluster back any more. */
   readonly isErased: boolean;
 }
 
-/** Tells a node of a deletion, or that it was taken back. The node starts again at the first call, and answers the next one. Throws `TransportError`. */
+/**
+ * Tells a node of a deletion, or that it was taken back. The first call restarts the node, which answers the second. Throws
+ * `TransportError`.
+ */
 export async function tellDeletion(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
   deletion: Deletion,
 ): Promise<void> {
-  const tell = () =>
-    post(nodes, address, paths.deletion, JSON.stringify(deletion), controlTimeoutMs, () => undefined);
+  const tell = () => post(nodes, address, paths.deletion, JSON.stringify(deletion), () => undefined);
   await tell().catch(tell);
 }
 
 /**
- * Opens a WebSocket to a node, and tells it what it is for. Status 101 if the node accepts it, else the reason. Throws
- * `TransportError`.
+ * Opens a WebSocket to a node; `opening` says what for. The response has status 101 if the node accepts, and otherwise the
+ * reason. Throws `TransportError`.
  */
 export async function openSocket(
   nodes: DurableObjectNamespace,
@@ -195,7 +195,7 @@ export async function openSocket(
 
 /** Local clusters only: makes the node's object lose its memory, as if it had crashed. */
 export async function abortNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
-  await post(nodes, address, paths.abort, "", graceMs, (bytes) => bytes).catch((error: unknown) => {
+  await post(nodes, address, paths.abort, "", () => undefined, graceMs).catch((error: unknown) => {
     // The object dies before it can answer.
     if (!(error instanceof TransportError)) throw error;
   });
@@ -206,8 +206,8 @@ async function post<T>(
   address: NodeAddress,
   path: string,
   body: string,
-  timeoutMs: number,
   decode: (body: Uint8Array) => T,
+  timeoutMs = controlTimeoutMs,
 ): Promise<T> {
   const link = openLink(nodes, address);
   return reach(link, timeoutMs, async (signal) => {
@@ -216,7 +216,7 @@ async function post<T>(
   });
 }
 
-/** Sends a short body in the headers: see `inHeaders`. */
+/** A call whose body travels in a header if it is short: see `inHeaders`. */
 async function exchange<T>(
   link: NodeLink,
   path: string,
@@ -227,7 +227,7 @@ async function exchange<T>(
   return reach(link, timeoutMs, async (signal) => {
     const headers = inHeaders(body);
     const carried = headers === null ? { body } : { headers };
-    // No GET: that would promise that it changes nothing, and can be sent twice (RFC 9110 §9.2).
+    // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
     const response = await link.stub.fetch(urlOf(path), { method: "POST", ...carried, signal });
     return decode(await bodyOf(link, response));
   });
@@ -254,7 +254,7 @@ async function bodyOf({ name }: NodeLink, response: Response): Promise<Uint8Arra
 
 /** Why a node refuses a request, by the status of its answer. Nothing has happened. */
 const refusals: Readonly<Record<number, FailureReason>> = {
-  // It is of an older version, which does not know the request.
+  // The node runs an older version, which does not know the request.
   400: "upgrade-under-way",
   410: "cluster-deleted",
 };
@@ -271,7 +271,7 @@ export function pathOf({ url }: globalThis.Request): string {
 
 const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes)) as T;
 
-/** A body of up to this many bytes travels in a header: a stream, each way, costs more than all else about a call. */
+/** A body of up to this many bytes travels in a header: a body stream each way costs more than the rest of the call. */
 const bytesMax = 2_048;
 
 const header = "Short-Body";

@@ -14,7 +14,7 @@ export const delivererPaths = {
   settle: "/settle",
 } as const;
 
-/** The cluster whose subscriptions a deliverer has. It is placed in the first of these regions when it is first reached. */
+/** The cluster of a deliverer. The deliverer is placed in the first of these regions when it is first reached. */
 export interface DeliveredCluster {
   readonly name: string;
   readonly regions: readonly string[];
@@ -27,8 +27,9 @@ const newsTimeoutMs = 5_000;
 const clockTimeoutMs = 10_000;
 
 /**
- * The way of news to a deliverer. It keeps its stub, because news cause commands and commands cause news. A new stub is one call
- * deeper than the latest event of its object, and Cloudflare refuses the 16th call of a chain. A kept stub keeps its depth.
+ * A link that carries news to a deliverer. It keeps its stub, because news cause commands and commands cause news. A new
+ * stub is one call deeper than the latest event of its object, and Cloudflare refuses the 16th call of a chain. A kept stub
+ * keeps its depth.
  */
 export class NewsLink {
   readonly #deliverers: DurableObjectNamespace;
@@ -40,10 +41,10 @@ export class NewsLink {
     this.#cluster = cluster;
   }
 
-  /** Reports that logs have changed; null: any may have. Once this resolves, they will be looked at. Throws `TransportError`. */
+  /** Reports that logs have changed; null: any may have. Once this resolves, they will be checked. Throws `TransportError`. */
   async tell(names: readonly string[] | null): Promise<void> {
     const isKept = this.#stub !== null;
-    // It was placed before, by the request that made the first subscription.
+    // The request that made the first subscription has placed the deliverer already.
     this.#stub ??= stubOf(this.#deliverers, { name: this.#cluster, regions: [] });
     try {
       const { ok } = await post(this.#stub, this.#cluster, delivererPaths.news, names, newsTimeoutMs);
@@ -57,7 +58,10 @@ export class NewsLink {
   }
 }
 
-/** Its cluster will be deleted, or taken back: if that is cut off, the deliverer completes it. Throws `TransportError`. */
+/**
+ * Announces that a cluster will be deleted or taken back. If that is cut off, the deliverer completes it. Throws
+ * `TransportError`.
+ */
 export async function settleLater(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,
@@ -66,7 +70,7 @@ export async function settleLater(
   if (!ok) throw new TransportError(`the deliverer of ${cluster.name} can't settle a deletion`);
 }
 
-/** Its cluster is deleted, so the deliverer forgets all. Throws `TransportError`. */
+/** Makes the deliverer of a deleted cluster forget everything. Throws `TransportError`. */
 export async function forgetSubscriptions(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,

@@ -13,7 +13,7 @@ export const costMs = {
   item: 0.05,
   /** A row that is read: a batch, a log of a list, a document. */
   row: 0.03,
-  /** A path that is held against a subscription. */
+  /** A path that is matched against a subscription. */
   match: 0.002,
   /** A record of a page, or a JSON value that is parsed. */
   value: 0.001,
@@ -22,7 +22,7 @@ export const costMs = {
   byteTaken: 40 / 1_048_576,
 } as const;
 
-/** The default of the variable. wrangler.toml has the same value. */
+/** The default of the variable `TENANT_SHARE`. wrangler.toml has the same value. */
 export const TENANT_SHARE = "0.25";
 
 /** The share that the variable `TENANT_SHARE` names. Throws if it is invalid. */
@@ -49,7 +49,7 @@ interface Account {
   /** When the tenant's share has paid for all its work so far, ms. */
   paidAt: number;
   workMs: number;
-  /** Work that waits, oldest first. A timer runs while there is some. */
+  /** Work that waits, oldest first. A timer runs while there is any. */
   readonly turns: Set<() => void>;
   stopTimer: () => void;
 }
@@ -66,8 +66,8 @@ export interface PaceParts {
 }
 
 /**
- * Shares the time of one object between tenants, by virtual scheduling (the generic cell rate algorithm, ITU-T I.371). Work beyond a
- * tenant's share waits. A refusal would not help: the next attempt would come at once, and cost as much.
+ * Shares the time of one object between tenants, by virtual scheduling (the generic cell rate algorithm, ITU-T I.371). Work
+ * beyond a tenant's share waits. A refusal would not help: the next attempt would come at once, and cost as much.
  *
  * The tenant `""` owns the whole cluster, and never waits.
  */
@@ -77,7 +77,7 @@ export class Pace {
   readonly #accounts = new Map<string, Account>();
   #lastTenant = "";
   #lastAt = Number.NEGATIVE_INFINITY;
-  /** Until then, more than one tenant is present. */
+  /** Until this time, more than one tenant is present. */
   #sharedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(parts: PaceParts) {
@@ -125,7 +125,7 @@ export class Pace {
     return tenant !== "" && ((this.#accounts.get(tenant)?.turns.size ?? 0) > 0 || this.waitMs(tenant) > 0);
   }
 
-  /** Runs `work` later, after the tenant's earlier work and within its share. Returns what gives the place up. */
+  /** Runs `work` later, after the tenant's earlier work and within its share. Returns a function that cancels it. */
   wait(tenant: string, work: () => void): () => void {
     const account = this.#accounts.get(tenant) ?? this.#open(tenant, this.#clock.now());
     const { turns } = account;
@@ -173,7 +173,7 @@ export function resultCostMs(result: QueryResult): number {
     case "archived":
       return rowsCostMs(result.entries.map(({ data }) => data));
     case "documents":
-      // A removed one may take a statement of its own.
+      // A removed document may take a statement of its own.
       return rowsCostMs(result.documents.map(({ value }) => value)) + (result.removed ?? 0) * 3 * costMs.row;
     case "logs":
       // A search looks through many names, even if it finds none.
@@ -198,8 +198,8 @@ const rowsCostMs = (rows: readonly Uint8Array[]): number =>
   rows.reduce((sum, { length }) => sum + costMs.row + length * costMs.byteSent, 0);
 
 /**
- * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant alone gets half,
- * and however much the others hold, half of the rest is there for the next.
+ * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant alone gets
+ * half. However much the others hold, half of the rest is there for the next tenant.
  */
 export class Shares {
   readonly #size: number;

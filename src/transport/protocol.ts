@@ -20,11 +20,11 @@ export type Request = Carried &
     | QueryRequest
   );
 
-/** What comes with a request of any kind, also when it is handed on. */
+/** The fields that a request of any kind can carry. They stay with it when it is forwarded. */
 export interface Carried {
-  /** The nodes write the request to the log, because the Worker does: the header of W3C Trace Context. */
+  /** The header of W3C Trace Context. Set if the Worker logs the request; then the nodes log it too. */
   readonly traceparent?: string;
-  /** Whose places it takes: the prefix of its token. Absent: the token is for the whole cluster. */
+  /** The tenant whose share it uses: the prefix of its token. Absent: the token is for the whole cluster. */
   readonly tenant?: string;
   /** The limits in its token. */
   readonly limits?: Limits;
@@ -32,14 +32,11 @@ export interface Carried {
 
 /** A request that the leader refuses if something newer has happened since it began. */
 interface Dated {
-  /**
-   * When the client's request began, ms on the clock of the node that gets this. Null: the caller does not know that clock;
-   * absent: now.
-   */
+  /** When the client's request began, ms on the receiver's clock. Null: the caller does not know that clock. Absent: now. */
   readonly beganAt?: number | null;
 }
 
-/** The leader decides on it. A follower hands it on once. */
+/** A command for the leader to decide. A follower forwards it once. */
 export interface CommandRequest<C extends Command = Command> extends Dated {
   readonly kind: "command";
   readonly command: C;
@@ -58,7 +55,7 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   readonly near?: NodeId;
 }
 
-/** Asks the leader for an index that covers all that was acknowledged before (thesis §6.4). */
+/** Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). */
 export interface ReadIndexRequest {
   readonly kind: "read-index";
   /** The follower that asks, with its term. Absent if the request only wakes the leader. */
@@ -84,11 +81,11 @@ export interface RecoverRequest {
   readonly lost: readonly NodeId[];
 }
 
-/** Any node answers it from its own rows. */
+/** A query, which any node answers from its own rows. */
 export interface QueryRequest<Q extends Query = Query> {
   readonly kind: "query";
   readonly query: Q;
-  /** `linearizable`: what was acknowledged before the request is seen; `local`: this replica's committed entries. */
+  /** `linearizable` sees everything that was acknowledged before the request. `local` sees what this node has committed. */
   readonly consistency: "linearizable" | "local";
   /** A node that has not committed this index reads as with `linearizable`. 0: none. */
   readonly minIndex: Index;
@@ -152,7 +149,7 @@ export interface NamesQuery {
 export interface LogsQuery {
   readonly kind: "logs";
   readonly prefix: string;
-  /** Their names have this in them, in upper or lower case. */
+  /** Only names that contain this text, in upper or lower case. */
   readonly contains: string;
   /** Only the newest forks of the log with this name; null: all logs. */
   readonly forksOf: string | null;
@@ -160,7 +157,7 @@ export interface LogsQuery {
   readonly limit: number;
 }
 
-/** The values of a log that are not records, in the order of their keys. */
+/** The documents of a log, in the order of their keys. */
 export interface DocumentsQuery {
   readonly kind: "documents";
   readonly name: string;
@@ -197,14 +194,14 @@ export interface ExportQuery {
   readonly bytesMax: number;
 }
 
-/** What the logs with a prefix hold: a part of them, by name. */
+/** What the logs with a prefix hold. One answer covers some of them, in the order of their names. */
 export interface UsageQuery {
   readonly kind: "usage";
   readonly prefix: string;
   readonly after: string | null;
 }
 
-/** The stored limits that hold for a tenant. */
+/** The stored limits that apply to a tenant. */
 export interface QuotasQuery {
   readonly kind: "quotas";
   readonly tenant: string;
@@ -336,7 +333,7 @@ export interface Description {
   readonly timestamp: number;
 }
 
-/** In the order of the request. Logs that do not exist, or are still being restored, are left out. */
+/** The ends of logs, in the order of the request. Logs that do not exist, or are still being restored, are left out. */
 export interface Ends {
   readonly kind: "ends";
   readonly ends: readonly LogEnds[];
@@ -358,7 +355,7 @@ export interface Documents {
   readonly kind: "documents";
   readonly log: LogId;
   readonly documents: readonly Document[];
-  /** How many removed ones the node stepped over, if any. */
+  /** How many removed documents the node stepped over, if any. */
   readonly removed?: number;
 }
 
@@ -378,37 +375,37 @@ export interface Logs {
 export interface Rows {
   readonly kind: "rows";
   readonly entries: readonly Entry[];
-  /** There are no others up to here. */
+  /** There are no other rows up to here. */
   readonly upTo: Index;
   /** Some records are in the archive, and so in no row. */
   readonly isArchived: boolean;
 }
 
-/** Without those that no reader can ask for any more. */
+/** Archived batches, except those that no reader can ask for any more. */
 export interface Archived {
   readonly kind: "archived";
   readonly entries: readonly Entry[];
-  /** Where the next ones begin. */
+  /** Where the next batches begin. */
   readonly next: Seq;
 }
 
 export interface Exported {
   readonly kind: "exported";
   readonly log: LogId;
-  /** The first record: that which was asked for, or the earliest. */
+  /** The first record: the requested one, or the earliest. */
   readonly from: Seq;
   readonly next: Seq;
   readonly tail: Seq;
   readonly batches: readonly ExportedBatch[];
 }
 
-/** The first one of an answer may begin before `from`, and the last one end after `next`. */
+/** The first batch of an answer may begin before `from`, and the last may end after `next`. */
 export interface ExportedBatch extends StoredBatch {
   /** Null also for a record of a fork's source. */
   readonly producer: ProducerTuple | null;
 }
 
-/** The request failed. All but `outcome-unknown` mean that nothing happened, and so will all that are added. */
+/** The request failed. Every reason but `outcome-unknown` means that nothing happened. So must every new reason. */
 export interface Failure {
   readonly kind: "failure";
   readonly reason: FailureReason;
@@ -435,11 +432,11 @@ export const failureReasons = [
   "logs-limit",
   /** The platform refuses, because the account has reached a limit. */
   "account-limit",
-  /** A node is of an older version, which does not know this, or has not said yet of which one it is. */
+  /** A node runs an older version that does not know this request, or has not said yet which version it runs. */
   "upgrade-under-way",
   /** The tenant has as many requests under way in this node as it leaves free to others, or has used its share of the time. */
   "too-many-requests",
-  /** The same of the reads that wait at this node, or at the leader that it asked. */
+  /** Too many reads wait, by the same rule, at this node or at the leader that it asked. */
   "too-many-readers",
   /** A read was not confirmed in time. */
   "timeout",
@@ -470,7 +467,7 @@ export interface Members {
   readonly recoveryTerm: number;
 }
 
-/** An answer, and the members if they are newer than those that the caller knows. */
+/** An answer, and the members if the caller knows only an older configuration. */
 export interface Reply<A extends Answer = Answer> {
   readonly answer: A;
   readonly members: Members | null;

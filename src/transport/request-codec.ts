@@ -10,31 +10,31 @@ import {
   type Request,
 } from "./protocol.ts";
 
-/** A request, and the information that carries it. */
+/** A request, and what the node needs to know about its caller. */
 export interface NodeCall {
   readonly request: Request;
   /** The answer must come within this time, ms. */
   readonly timeoutMs: number;
-  /** It comes from a peer, and must not be handed on again. */
+  /** The request comes from a peer, and must not be forwarded again. */
   readonly forwarded: boolean;
   /** The caller routes by the members of this configuration. Null if it does not need to know of newer ones. */
   readonly knownIndex: Index | null;
-  /** Its last forced recovery: see `compareMarks`. */
+  /** The recovery term of that configuration: see `compareMarks`. */
   readonly knownRecoveryTerm: number;
 }
 
-/** Requests and answers travel as maps, so that a later version can add a member, which this one ignores. */
+/** Requests and answers travel as maps, so that a later version can add a field, which this version ignores. */
 export const encodeCall = (call: NodeCall): Uint8Array => pack([call]);
 
 /** Decodes what `encodeCall` gave. Throws `CodecError`. */
 export function decodeCall(body: Uint8Array): NodeCall {
-  const call = withMember<NodeCall>(unpack(body)[0], "request");
+  const call = withField<NodeCall>(unpack(body)[0], "request");
   // A node must not accept a request that it can't serve.
   if (!isKnown(call.request)) throw new CodecError("a request is of no known kind");
   return call;
 }
 
-/** A reply, and when its request came to the node, ms on the node's clock. */
+/** A reply, and when its request arrived at the node, ms on the node's clock. */
 export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
   readonly arrivedAt: number;
 }
@@ -47,29 +47,29 @@ export const encodeReply = ({ answer, members, arrivedAt }: DatedReply): Uint8Ar
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
   const [answer, members, arrivedAt] = unpack(body);
   return {
-    answer: answerTo(request, toAnswer(withMember<Answer>(answer, "kind"))),
-    members: members === null ? null : withMember<Members>(members, "configurationIndex"),
+    answer: answerTo(request, toAnswer(withField<Answer>(answer, "kind"))),
+    members: members === null ? null : withField<Members>(members, "configurationIndex"),
     arrivedAt: toNatural(arrivedAt),
   };
 }
 
-/** An answer with only such failures as this program knows. */
+/** An answer with only the failures that this version knows. */
 function toAnswer(answer: Answer): Answer {
   if (answer.kind === "failure") return toFailure(answer);
   if (answer.kind !== "outcomes") return answer;
   return { ...answer, answers: answer.answers.map((one) => (one.kind === "failure" ? toFailure(one) : one)) };
 }
 
-/** A newer node may have reasons that this program does not know. They mean that nothing happened. */
+/** A newer node may have reasons that this version does not know. They mean that nothing happened. */
 function toFailure(failure: Failure): Failure {
   const isKnownReason = failureReasons.includes(failure.reason);
   return isKnownReason ? failure : { ...failure, reason: "upgrade-under-way" };
 }
 
 /** Both ends are this program, at most one version apart, so only the outline is checked. */
-function withMember<T>(value: unknown, member: keyof T): T {
-  if (typeof value !== "object" || value === null || !(member in value)) {
-    throw new CodecError(`a message without ${String(member)}`);
+function withField<T>(value: unknown, field: keyof T): T {
+  if (typeof value !== "object" || value === null || !(field in value)) {
+    throw new CodecError(`a message without ${String(field)}`);
   }
   return value as T;
 }

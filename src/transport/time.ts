@@ -1,7 +1,7 @@
 /** Calls `run` after `ms`, unless the returned function is called before. */
 export type After = (ms: number, run: () => void) => () => void;
 
-/** With a timer of its own. */
+/** An `After` that sets a timer for each call. */
 export const byTimer: After = (ms, run) => {
   const timer = setTimeout(run, ms);
   return () => clearTimeout(timer);
@@ -13,9 +13,8 @@ interface Deadline {
 }
 
 /**
- * Many deadlines with one timer, because most are given up long before they are reached, and a timer of its own for each
- * would cost more than all else about it. The timer may outlast them, but never by more than `lingerMs`: it keeps an
- * idle object awake.
+ * Many deadlines with one timer. Most deadlines are cancelled long before they are reached, and a timer would be the most
+ * expensive part of each. The timer may outlast them, but never by more than `lingerMs`: it keeps the object in memory.
  */
 export class Deadlines {
   readonly #now: () => number;
@@ -66,7 +65,7 @@ export class Deadlines {
 
 /**
  * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
- * `AbortSignal.timeout` would not do: its timer outlives the answer, and keeps an idle object awake.
+ * `AbortSignal.timeout` would not do: its timer outlives the answer, and keeps the object in memory.
  */
 export async function inTime<T>(
   timeoutMs: number,
@@ -107,30 +106,28 @@ export class Clock {
   }
 }
 
-/** The election timeout of the nodes, ms, if the variable names none. The Worker waits by it too. */
+/** The default of the variable `ELECTION_TIMEOUT_MS`. The Worker's waits depend on it too. */
 export const ELECTION_TIMEOUT_MS = "2000";
 
-/** What one call tells of its node's clock, ms since the epoch. */
-export interface Exchange {
+/** What one call shows of its node's clock, ms since the epoch. */
+interface Exchange {
   /** On our clock. */
   readonly sentAt: number;
   readonly answeredAt: number;
-  /** When the call came to the node, on the node's clock. */
+  /** When the call arrived, on the node's clock. */
   readonly arrivedAt: number;
 }
 
-/** A slower call tells too little, ms: it may have been on its way all that time. */
+/** A call that takes longer than this, ms, says too little about a clock: it may have been on its way all that time. */
 const quickMs = 1_000;
 
-/**
- * The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours, and may jump.
- */
+/** The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours, and may jump. */
 export class Clocks {
   /** How much the clock of a node is ahead of ours, at most, ms. */
   readonly #aheadMs = new Map<string, number>();
 
   /**
-   * What a node's clock showed at the moment `at` on ours, or a little more: at most the time that the fastest call takes to get
+   * What a node's clock showed at the moment `at` on ours. It may be too late by the time that the fastest call takes to get
    * there. Null: not known.
    */
   there(node: string, at: number): number | null {

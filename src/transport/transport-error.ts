@@ -12,7 +12,7 @@ export class TransportError extends Error {
   readonly refusal: FailureReason | null;
   /** The object was reset, or the connection was lost: maybe before the call. A new link may reach it at once. */
   readonly linkBroke: boolean;
-  /** The limit of the account that is the cause, if one is. */
+  /** The limit of the account that caused the error, if any. */
   readonly limit: AccountLimit | undefined;
 
   constructor(

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { CodecError, pack, unpack } from "../../src/log/packed.ts";
 import { firstFormat } from "../../src/raft/format.ts";
-import type { Message } from "../../src/raft/messages.ts";
+import { createEntry, type Message } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { decodeMessages, encodeMessages } from "../../src/transport/message-codec.ts";
 
@@ -13,6 +13,64 @@ const accepted: Message = {
 
 test("a follower's answer says how large its storage is, and which entries it understands", () => {
   expect(decodeMessages(encodeMessages([accepted]))).toEqual([accepted]);
+});
+
+const entry = createEntry(toIndex(30), 31, "command", new Uint8Array([32]));
+const entries = [[30, 31, 1, entry.checksum, entry.data]];
+const envelope = { from: 1, to: 2, term: 3 };
+const question = { ...envelope, configurationIndex: toIndex(10), recoveryTerm: 11 };
+const last = { lastIndex: toIndex(12), lastTerm: 13 };
+const [prevIndex, commitIndex, round] = [toIndex(14), toIndex(15), 16];
+
+test.each<[message: Message, packed: readonly unknown[]]>([
+  [{ type: "PreVote", ...question, ...last }, [0, 1, 2, 3, 12, 13, 10, 11]],
+  [{ type: "PreVoteResponse", ...envelope, granted: true }, [1, 1, 2, 3, 1]],
+  [{ type: "RequestVote", ...question, ...last, isTransfer: true }, [2, 1, 2, 3, 12, 13, 1, 10, 11]],
+  [{ type: "RequestVoteResponse", ...envelope, granted: false }, [3, 1, 2, 3, 0]],
+  [
+    {
+      type: "AppendEntries",
+      ...question,
+      prevIndex,
+      prevTerm: 17,
+      commitIndex,
+      round,
+      entries: [entry],
+      sleep: true,
+    },
+    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1, 11],
+  ],
+  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, firstFormat + 1]],
+  [
+    {
+      type: "AppendEntriesRejected",
+      ...envelope,
+      round,
+      prevIndex,
+      hintIndex: toIndex(17),
+      hintTerm: 18,
+      commitIndex,
+    },
+    [6, 1, 2, 3, 16, 14, 17, 18, 15],
+  ],
+  [{ type: "TimeoutNow", ...envelope, lastIndex: toIndex(12) }, [7, 1, 2, 3, 12]],
+  [
+    {
+      type: "InstallSnapshot",
+      ...question,
+      ...last,
+      prevIndex,
+      snapshotIndex: toIndex(17),
+      checksum: 18,
+      entries: [entry],
+    },
+    [8, 1, 2, 3, 14, 12, 13, 17, 18, 10, entries, 11],
+  ],
+  [{ type: "InstallSnapshotResponse", ...envelope, prevIndex, commitIndex }, [9, 1, 2, 3, 14, 15]],
+  [{ type: "Removed", ...envelope, recoveryTerm: 11 }, [10, 1, 2, 3, 11]],
+])("$type keeps its form on the wire", (message, packed) => {
+  expect(encodeMessages([message])).toEqual(pack([packed]));
+  expect(decodeMessages(pack([packed]))).toEqual([message]);
 });
 
 const [fields = []] = unpack(encodeMessages([accepted])) as readonly (readonly unknown[])[];
