@@ -53,7 +53,10 @@ export class SessionTails implements TailGroup {
     return this.credit + reserved + bytes <= sessionLimits.credit;
   }
 
-  /** Runs `open` while the number is taken. Throws the problems `tail-refused` and `too-many-readers`. */
+  /**
+   * Reserves the number and a place at the node until the tail begins, and runs `open`. Throws the problems `tail-refused`
+   * and `too-many-readers`.
+   */
   async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
     if (this.#tails.has(id) || this.#reserved.has(id))
       throw new Problem("tail-refused", `The session has a tail ${id}.`);
@@ -67,12 +70,18 @@ export class SessionTails implements TailGroup {
     if (!this.#places.hasRoom(this.#home.tenant, 1))
       throw new Problem("too-many-readers", "The node accepts no more tails of this tenant right now.");
     this.#reserved.set(id, credit);
+    this.#places.take(this.#home.tenant, 1);
     try {
       return await open();
     } catch (error) {
-      this.#reserved.delete(id);
+      this.#release(id);
       throw error;
     }
+  }
+
+  /** Ends a reservation, if the tail has one. */
+  #release(id: number): void {
+    if (this.#reserved.delete(id)) this.#places.giveBack(this.#home.tenant, 1);
   }
 
   /** Begins a reserved tail, with the credit that came meanwhile. */
@@ -81,7 +90,7 @@ export class SessionTails implements TailGroup {
   }
 
   begin(id: number, position: TailPosition): void {
-    this.#reserved.delete(id);
+    this.#release(id);
     const tail = new SessionTail(id, position, this.#home, this);
     this.#change(() => {
       this.#tails.set(id, tail);
@@ -102,6 +111,7 @@ export class SessionTails implements TailGroup {
   }
 
   endAll(): void {
+    for (const id of [...this.#reserved.keys()]) this.#release(id);
     for (const id of [...this.#tails.keys()]) this.end(id);
   }
 

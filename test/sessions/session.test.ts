@@ -501,6 +501,31 @@ test("a ping that the platform does not answer is answered", async () => {
   expect(wire.said.at(-1)).toEqual({ kind: "pong" });
 });
 
+describe("the places for tails at a node", () => {
+  test("bound tails that open together", async () => {
+    place.tailPlaces.take("", 99);
+    await say(tail(1), tail(2), tail(3));
+    expect(kinds()).toEqual(["welcome", "tailing", "error", "error"]);
+    expect(problems()).toEqual(["/problems/too-many-readers", "/problems/too-many-readers"]);
+    expect(place.tailPlaces.total).toBe(100);
+  });
+
+  test("come back if a tail can't begin", async () => {
+    await say(tail(1, { log: "missing" }));
+    expect(problems()).toEqual(["/problems/log-not-found"]);
+    expect(place.tailPlaces.total).toBe(0);
+  });
+
+  test("come back once if the session ends while its tails open", async () => {
+    await say(tail(1));
+    const saying = say(tail(2), tail(3, { log: "missing" }));
+    expect(place.tailPlaces.total).toBe(3);
+    session.gone();
+    await saying;
+    expect(place.tailPlaces.total).toBe(0);
+  });
+});
+
 test("a session goes on from what was saved beside its socket", async () => {
   place.run(appendTo("a"));
   await say(tail(1), tail(2, { from: "tail" }));
