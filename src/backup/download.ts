@@ -20,7 +20,7 @@ export interface Destination {
 }
 
 /** Hears how a download goes on. */
-export interface DownloadWatch {
+interface DownloadWatch {
   /** `done` entries of about `total` are there. */
   onProgress?(done: number, total: number): void;
   /** The cluster does not go on, and is asked again. */
@@ -60,7 +60,7 @@ export async function download(
     if (destination.after > after) attempt = 0;
     else if (attempt < attemptsMax) await pause(backoffMs(attempt));
     else if (lost instanceof TimberlineError) throw lost;
-    else throw new BackupError("cut", "The backup does not go on. Try again later.");
+    else throw new BackupError("cut", "The backup makes no progress. Try again later.");
   }
 }
 
@@ -83,16 +83,17 @@ async function* received(
     if (destination.after > 0 && isProblem(error, "invalid-request")) throw beganAsAnother();
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
-    const isStrange = !isKnown && destination.head === null && !isPassing(error);
-    if (isStrange || isRefusal(error) || isFinal) throw error;
+    const isWrongAddress = !isKnown && destination.head === null && !isTemporary(error);
+    if (isWrongAddress || isRefusal(error) || isFinal) throw error;
     onLost(error);
   }
 }
 
-const beganAsAnother = (): BackupError => new BackupError("other", "What is there began as another backup.");
+const beganAsAnother = (): BackupError =>
+  new BackupError("other", "The existing data belongs to another backup.");
 
 /** Whether the cluster has answered that it can't now. */
-const isPassing = (error: unknown): boolean =>
+const isTemporary = (error: unknown): boolean =>
   error instanceof TimberlineError &&
   (error.problem.status >= 500 || error.problem.status === 429) &&
   error.problem.kind !== "unexpected-answer";

@@ -7,106 +7,6 @@ import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { fromEntry, toEntry } from "../transport/message-codec.ts";
 
-/** Bytes that have come in pieces. Each is copied once. */
-export class Pieces {
-  #pieces: Uint8Array[] = [];
-  length = 0;
-
-  push(piece: Uint8Array): void {
-    this.#pieces.push(piece);
-    this.length += piece.length;
-  }
-
-  /** The next `size` bytes; null, and nothing is taken, if there are fewer. */
-  take(size: number): Uint8Array | null {
-    if (this.length < size) return null;
-    const taken = new Uint8Array(size);
-    let filled = 0;
-    while (filled < size) {
-      const [first] = this.#pieces;
-      if (first === undefined) break;
-      const part = first.subarray(0, size - filled);
-      taken.set(part, filled);
-      filled += part.length;
-      if (part.length === first.length) this.#pieces.shift();
-      else this.#pieces[0] = first.subarray(part.length);
-    }
-    this.length -= size;
-    return taken;
-  }
-}
-
-/**
- * `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it is no backup. `newer`: a
- * later version wrote it. `other`: it goes on with another backup.
- */
-type Fault = "cut" | "damaged" | "foreign" | "newer" | "other";
-
-/** A backup can't be brought or read to its end. */
-export class BackupError extends Error {
-  override readonly name = "BackupError";
-  readonly fault: Fault;
-
-  constructor(fault: Fault, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.fault = fault;
-  }
-}
-
-/** The payload's length and a checksum, 4 bytes each, big-endian. */
-const headBytes = 8;
-
-/** More than any part has, so that a damaged length is not waited for. */
-const payloadBytesMax = 8 * 1_048_576;
-
-/** CRC-32C over the length and the payload. */
-function checksumOf(length: Uint8Array, payload: Uint8Array): number {
-  return crc32c.buf(payload, crc32c.buf(length)) >>> 0;
-}
-
-/** A payload with what `framesOf` checks it by. */
-export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(headBytes + payload.length);
-  const head = new DataView(bytes.buffer);
-  head.setUint32(0, payload.length);
-  head.setUint32(4, checksumOf(bytes.subarray(0, 4), payload));
-  bytes.set(payload, headBytes);
-  return bytes;
-}
-
-/** The payloads of frames, however they were cut into chunks. Throws `BackupError`. */
-export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const pieces = new Pieces();
-  /** Of the frame whose payload is still to come. */
-  let head: Uint8Array | null = null;
-  for await (const chunk of chunks) {
-    pieces.push(chunk);
-    for (;;) {
-      head ??= pieces.take(headBytes);
-      const payload = head && pieces.take(lengthIn(head));
-      if (head === null || payload === null) break;
-      if (checksumOf(head.subarray(0, 4), payload) !== numberAt(head, 4)) throw damaged();
-      yield payload;
-      head = null;
-    }
-  }
-  if (head !== null || pieces.length > 0) throw new BackupError("cut", "It was cut off in the middle.");
-}
-
-function lengthIn(head: Uint8Array): number {
-  const length = numberAt(head, 0);
-  if (length > payloadBytesMax) throw damaged();
-  return length;
-}
-
-function numberAt(bytes: Uint8Array, at: number): number {
-  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(at);
-}
-
-function damaged(): BackupError {
-  return new BackupError("damaged", "It is damaged, or no backup: a checksum does not match.");
-}
-
 /** The version of the file's form. Raise it when an older reader can't read the file any more. */
 const backupVersion = 1;
 const mark = "timberline-backup";
@@ -131,7 +31,7 @@ export const isSameBackup = (a: Head, b: Head): boolean =>
   a.cluster === b.cluster && a.since === b.since && a.recoveryTerm === b.recoveryTerm;
 
 /** All live rows in (after, upTo], and maybe some that later ones replace. */
-export interface Rows {
+interface Rows {
   readonly kind: "rows";
   readonly after: Index;
   readonly upTo: Index;
@@ -139,7 +39,7 @@ export interface Rows {
 }
 
 /** Batches of one log that are in its archive. The row that says so comes after them. */
-export interface Archived {
+interface Archived {
   readonly kind: "archived";
   readonly entries: readonly Entry[];
 }
@@ -149,6 +49,23 @@ export interface End {
   readonly kind: "end";
   readonly index: Index;
   readonly at: number;
+}
+
+/**
+ * `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it is no backup. `newer`: a
+ * later version wrote it. `other`: it goes on with another backup.
+ */
+type Fault = "cut" | "damaged" | "foreign" | "newer" | "other";
+
+/** A backup can't be brought or read to its end. */
+export class BackupError extends Error {
+  override readonly name = "BackupError";
+  readonly fault: Fault;
+
+  constructor(fault: Fault, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.fault = fault;
+  }
 }
 
 /** A part as `partsOf` reads it. */
@@ -199,8 +116,8 @@ function misplaced(first: Part, after: Index | null): BackupError {
   return new BackupError(
     "other",
     after === 0
-      ? `It goes on from a backup${from}: name that one before it.`
-      : `It goes on from a backup${from}, but the one before it ends at ${after}.`,
+      ? `It continues a backup${from}: name that backup first.`
+      : `It continues a backup${from}, but the previous file ends at ${after}.`,
   );
 }
 
@@ -237,7 +154,7 @@ export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   } catch (cause) {
     if (!(cause instanceof CodecError)) throw cause;
     const fault = isFirst ? "foreign" : "damaged";
-    throw new BackupError(fault, isFirst ? "It is no backup." : "A part can't be read.", { cause });
+    throw new BackupError(fault, isFirst ? "It is not a backup." : "A part can't be read.", { cause });
   }
 }
 
@@ -296,5 +213,88 @@ function toLogRow({ index, data }: Entry): LogRow {
     throw new BackupError("newer", "It has entries of a newer version of Timberline: use that one.", {
       cause,
     });
+  }
+}
+
+/** The payload's length and a checksum, 4 bytes each, big-endian. */
+const headBytes = 8;
+
+/** More than any part has, so that a damaged length is not waited for. */
+const payloadBytesMax = 8 * 1_048_576;
+
+/** CRC-32C over the length and the payload. */
+function checksumOf(length: Uint8Array, payload: Uint8Array): number {
+  return crc32c.buf(payload, crc32c.buf(length)) >>> 0;
+}
+
+/** A payload with what `framesOf` checks it by. */
+export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(headBytes + payload.length);
+  const head = new DataView(bytes.buffer);
+  head.setUint32(0, payload.length);
+  head.setUint32(4, checksumOf(bytes.subarray(0, 4), payload));
+  bytes.set(payload, headBytes);
+  return bytes;
+}
+
+/** The payloads of frames, however they were cut into chunks. Throws `BackupError`. */
+export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const pieces = new Pieces();
+  /** Of the frame whose payload is still to come. */
+  let head: Uint8Array | null = null;
+  for await (const chunk of chunks) {
+    pieces.push(chunk);
+    for (;;) {
+      head ??= pieces.take(headBytes);
+      const payload = head && pieces.take(lengthIn(head));
+      if (head === null || payload === null) break;
+      if (checksumOf(head.subarray(0, 4), payload) !== numberAt(head, 4)) throw damaged();
+      yield payload;
+      head = null;
+    }
+  }
+  if (head !== null || pieces.length > 0) throw new BackupError("cut", "It was cut off in the middle.");
+}
+
+function lengthIn(head: Uint8Array): number {
+  const length = numberAt(head, 0);
+  if (length > payloadBytesMax) throw damaged();
+  return length;
+}
+
+function numberAt(bytes: Uint8Array, at: number): number {
+  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(at);
+}
+
+function damaged(): BackupError {
+  return new BackupError("damaged", "It is damaged, or is not a backup: a checksum does not match.");
+}
+
+/** Bytes that have come in pieces. Each is copied once. */
+export class Pieces {
+  #pieces: Uint8Array[] = [];
+  length = 0;
+
+  push(piece: Uint8Array): void {
+    this.#pieces.push(piece);
+    this.length += piece.length;
+  }
+
+  /** The next `size` bytes; null, and nothing is taken, if there are fewer. */
+  take(size: number): Uint8Array | null {
+    if (this.length < size) return null;
+    const taken = new Uint8Array(size);
+    let filled = 0;
+    while (filled < size) {
+      const [first] = this.#pieces;
+      if (first === undefined) break;
+      const part = first.subarray(0, size - filled);
+      taken.set(part, filled);
+      filled += part.length;
+      if (part.length === first.length) this.#pieces.shift();
+      else this.#pieces[0] = first.subarray(part.length);
+    }
+    this.length -= size;
+    return taken;
   }
 }

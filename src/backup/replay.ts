@@ -42,8 +42,7 @@ export async function* stepsOf(
     const { taken } = replay;
     replay.beginAgain();
     for await (const part of read()) for (const row of logRowsOf(part)) yield* replay.row(row);
-    if (replay.hasLeftOut && replay.taken === taken)
-      throw new BackupError("damaged", "Records are missing in it.");
+    if (replay.hasLeftOut && replay.taken === taken) throw new BackupError("damaged", "It lacks records.");
   } while (replay.hasLeftOut);
   for (const target of selection.targets) yield* replay.reach(target);
   for (const target of selection.targets) yield* replay.finish(target);

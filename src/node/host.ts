@@ -52,9 +52,6 @@ export interface ObjectStore {
   get(name: string, offset: number, length: number, done: (bytes: Uint8Array | null) => void): void;
   /** The next names after `after`, in order; none if there are no more; null: they can't be listed now. */
   list(after: string, done: (names: readonly string[] | null) => void): void;
-  /** Removes objects, at most `NAMES_MAX`. False: some may be left. */
+  /** Removes objects, at most 1,000. False: some may be left. */
   remove(names: readonly string[], done: (isDone: boolean) => void): void;
 }
-
-/** So many objects can be removed by one call. */
-export const NAMES_MAX = 1_000;

@@ -1,7 +1,6 @@
 import { encodeLogEntry } from "../log/entry-codec.ts";
 import { formatOf } from "../log/format-of.ts";
 import type { LogEntry } from "../log/types.ts";
-import { membersOf } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import { Raft } from "../raft/raft.ts";
 import { mayTrail, type Persist } from "../raft/ready.ts";
@@ -25,7 +24,7 @@ import { Scrubber } from "./chores/scrubber.ts";
 import { StorageLimit } from "./chores/storage-limit.ts";
 import { Sweeper } from "./chores/sweeper.ts";
 import type { Host } from "./host.ts";
-import { LeaderWatch, Meter, Tally } from "./measures.ts";
+import { NodeCounters } from "./measures.ts";
 import type { NodeOptions } from "./options.ts";
 import { type MessageReply, Outbox } from "./outbox.ts";
 import { RecentEntries, RecentLogs } from "./reading/recent.ts";
@@ -56,7 +55,7 @@ export class Member {
   readonly raft: Raft;
   readonly placement: Placement;
   readonly replica: Replica;
-  readonly tally = new Tally();
+  readonly counters: NodeCounters;
   readonly readers: Readers;
   readonly #host: Host;
   readonly #storage: WriteBehind;
@@ -67,16 +66,14 @@ export class Member {
   readonly #settlement: Settlement;
   readonly #log: RecentEntries;
   readonly #logs: RecentLogs;
-  readonly #room: StorageLimit;
+  readonly #storageLimit: StorageLimit;
   readonly #compaction: Compaction;
   readonly #sweeper: Sweeper;
   /** What works on the archive; nothing if there is none. */
   readonly #archiving: readonly [Archiver, Reclaimer] | readonly [];
   readonly #scrubber: Scrubber;
-  readonly #news: Notifier;
+  readonly #notifier: Notifier;
   readonly #briefWake: BriefWake;
-  readonly #meter: Meter;
-  readonly #leaderWatch: LeaderWatch;
   #inputs: Input[] = [];
   /** The output of the group at hand. */
   #outbox = new Outbox();
@@ -110,32 +107,41 @@ export class Member {
     const pace = this.#openPace(options);
     this.replica = new Replica(this.raft, storage, new PartCache(host.archive, pace), this.#scrubber, pace);
     const notes = parseNotes(boot.notes);
-    this.#room = new StorageLimit(this.raft, storage, host.ballast, options.storageBytesMax, notes);
+    this.#storageLimit = new StorageLimit(this.raft, storage, host.ballast, options.storageBytesMax, notes);
     this.#compaction = new Compaction(this.raft, storage, options);
     this.#sweeper = new Sweeper(this.raft, storage, notes);
     this.#archiving = this.#openArchive(options, notes);
-    this.#news = new Notifier(this.raft, host, notes, () => this.#enter(() => {}));
+    this.#notifier = new Notifier(this.raft, host, notes, () => this.#enter(() => {}));
     this.#briefWake = new BriefWake(this.raft, host, options.heartbeatMs, () => this.armAlarm());
-    this.#meter = new Meter(() => host.now());
-    this.#leaderWatch = new LeaderWatch(this.raft.state, host.now());
-    const { raft, placement, tally, replica } = this;
+    this.counters = new NodeCounters(() => host.now());
+    // A node that starts asleep knows its leader already.
+    this.counters.watchLeader(this.raft.state);
     this.#settlement = new Settlement(this.raft, storage, this.#waiting);
     this.#logs = new RecentLogs(this.raft, storage);
-    const [waiting, news, logs, load] = [this.#waiting, this.#news, this.#logs, this.#load];
-    this.readers = new Readers({ raft, host, load, waiting, tally }, options.electionTimeoutMs);
-    const [write, now] = [() => this.#take(null), () => this.now()];
-    const { intact } = this.#scrubber;
-    const served = { raft, replica, intact, room: this.#room, pace, placement, tally, waiting, news, logs };
-    const quotas = new Quotas(raft, storage, logs, pace, notes);
+    const { raft, placement, counters, replica } = this;
+    const waiting = this.#waiting;
+    this.readers = new Readers(
+      { raft, host, load: this.#load, waiting, counters },
+      options.electionTimeoutMs,
+    );
     this.#parts = {
       host,
       storage,
-      ...served,
-      quotas,
-      enter: (input) => this.#enter(input),
+      raft,
+      replica,
+      pace,
+      placement,
+      counters,
+      waiting,
+      intact: this.#scrubber.intact,
+      storageLimit: this.#storageLimit,
+      notifier: this.#notifier,
+      logs: this.#logs,
+      quotas: new Quotas(raft, storage, this.#logs, pace, notes),
       joining: [],
-      write,
-      now,
+      enter: (input) => this.#enter(input),
+      write: () => this.#take(null),
+      now: () => this.now(),
     };
   }
 
@@ -154,31 +160,17 @@ export class Member {
 
   /** What it has counted since it started. */
   get measures(): MemberMeasures {
-    const { appends, reads, records, recordBytes, refusals, failures } = this.#meter;
-    const { snapshotSegments } = this.tally;
-    // All peers from the start, because Prometheus sees no increase in the first number of a series.
-    const { id, configuration } = this.raft.state;
-    const peers = membersOf(configuration).filter((peer) => peer !== id);
-    const lostCalls = { ...Object.fromEntries(peers.map((peer) => [peer, 0])), ...this.tally.lostCalls };
-    const answered = { appends, reads, records, recordBytes, refusals, failures };
-    const storageDeadBytes = this.#storage.deadBytes(this.raft.state.commitIndex);
-    const storage = {
-      storageDeadBytes,
-      storageLimitBytes: this.#room.mark,
-      storageIsFull: this.#room.isFull,
-      storageIsExhausted: this.#room.isExhausted,
-    };
-    const { damaged: damagedRows, repaired: repairedRows } = this.#scrubber;
+    const { state } = this.raft;
     return {
-      ...answered,
+      ...this.counters.measures(state),
       tenants: this.#parts.pace.busiest(tenantsMax).map((one) => ({ ...one, ...this.#load.of(one.tenant) })),
-      lostCalls,
-      snapshotSegments,
-      ...storage,
-      damagedRows,
-      repairedRows,
+      storageDeadBytes: this.#storage.deadBytes(state.commitIndex),
+      storageLimitBytes: this.#storageLimit.mark,
+      storageIsFull: this.#storageLimit.isFull,
+      storageIsExhausted: this.#storageLimit.isExhausted,
+      damagedRows: this.#scrubber.damaged,
+      repairedRows: this.#scrubber.repaired,
       brokenInvariants: softInvariants.broken,
-      ...this.#leaderWatch.seen(this.#host.now()),
     };
   }
 
@@ -189,11 +181,12 @@ export class Member {
       serveJoining(this.#parts);
       this.#outbox.addReply(reply);
       this.readers.report(messages);
-      this.raft.reportStorage(this.#room.bytes);
+      this.raft.reportStorage(this.#storageLimit.bytes);
       for (const message of messages) {
         if (message.type === "AppendEntries" && message.sleep)
-          this.#compaction.look(this.now(), true, this.#room.isShort);
-        if (message.type === "AppendEntriesAccepted") this.#room.heard(message.from, message.storageBytes);
+          this.#compaction.look(this.now(), true, this.#storageLimit.isShort);
+        if (message.type === "AppendEntriesAccepted")
+          this.#storageLimit.heard(message.from, message.storageBytes);
         this.raft.step(message, this.now());
         this.#take(reply);
       }
@@ -201,30 +194,30 @@ export class Member {
   }
 
   unreachable(peer: NodeId): void {
-    this.tally.lost(peer);
+    this.counters.lost(peer);
     this.#enter(() => this.raft.unreachable(peer));
   }
 
   /** Returns what gives the request up: its caller is gone. */
   request(asked: Request, timeoutMs: number, mayHandOn: boolean, give: (answer: Answer) => void): () => void {
     const request = withConsistency(asked, this.raft.state.commitIndex);
-    const metered = this.#meter.arrived(request, give);
+    const measured = this.counters.arrived(request, give);
     // A removed node can't serve reads. It can only go on alone.
     const isOut = this.replica.isOut && request.kind !== "recover";
     const refusal = isOut ? "not-leader" : this.#load.refusal(request, this.#waiting.unconfirmed);
     if (refusal !== null) {
       // If nothing else arrives, only this can notice that the alarm was lost.
       this.armAlarm();
-      metered.answer({ kind: "failure", reason: refusal, leader: this.raft.state.leader });
+      measured.answer({ kind: "failure", reason: refusal, leader: this.raft.state.leader });
       return () => {};
     }
     const admitted = this.#load.admit(request);
     const { serve, ticket } = openRequest(this.#parts, request, timeoutMs, mayHandOn, (given) => {
       admitted.answered();
-      metered.answer(given);
+      measured.answer(given);
     });
     this.#enterInTurn(request, ticket, (waitedMs) => {
-      metered.isHandedOn = request.kind !== "query" && this.raft.state.role.name !== "leader";
+      measured.isHandedOn = request.kind !== "query" && this.raft.state.role.name !== "leader";
       admitted.served();
       const { length } = this.#parts.joining;
       serve(waitedMs);
@@ -253,15 +246,15 @@ export class Member {
 
   /** Does not wait for the disk: a leader must notice that it hears from no peer, and the alarm must be set again. */
   alarm(): void {
-    this.tally.alarms += 1;
+    this.counters.alarms += 1;
     this.#inputs.push(() => {
       serveJoining(this.#parts);
       this.raft.tick(this.now());
       this.#take(null);
-      this.#room.alarm();
+      this.#storageLimit.alarm();
       this.#doChores(false);
     });
-    this.#runGroup();
+    this.#runCycle();
   }
 
   #openPace({ tenantShare: share }: NodeOptions): Pace {
@@ -294,7 +287,7 @@ export class Member {
     this.placement.review(this.now(), this.#host.now());
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
     for (const worker of this.#archiving) worker.review();
-    this.#compaction.look(this.now(), isLast, this.#room.isShort);
+    this.#compaction.look(this.now(), isLast, this.#storageLimit.isShort);
     if (!this.#compaction.lacksEntry) return;
     this.raft.appendNoop();
     this.#take(null);
@@ -311,7 +304,7 @@ export class Member {
 
   /** Makes sure that the alarm rings when consensus, a sweep or a notification next needs it. */
   armAlarm(): void {
-    const { reviewAt } = this.#news;
+    const { reviewAt } = this.#notifier;
     if (reviewAt !== null) this.#host.wakeAt(reviewAt);
     if (this.#briefWake.review()) return;
     for (const at of [this.raft.wakeAt(), this.#sweeper.reviewAt])
@@ -325,11 +318,11 @@ export class Member {
 
   /** Inputs that arrive while a write is under way wait for it together. */
   #drain(): void {
-    if (this.#syncs === 0 && this.#inputs.length > 0) this.#runGroup();
+    if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
   }
 
   /** Runs all inputs at hand as one group. */
-  #runGroup(): void {
+  #runCycle(): void {
     const inputs = this.#inputs;
     this.#inputs = [];
     this.#wrote = null;
@@ -351,11 +344,11 @@ export class Member {
     if (isNews && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();
     outbox.send((to, messages) => this.#send(to, messages));
     this.#storage.flush();
-    this.#room.review(this.now());
+    this.#storageLimit.review(this.now());
     if (this.#wrote === "before" || this.#wrote === "behind") this.#awaitDisk();
     outbox.reply();
     this.#settlement.settle(outbox.reads);
-    this.#leaderWatch.review(this.raft.state, this.#host.now());
+    this.counters.watchLeader(this.raft.state);
     this.readers.review();
     this.#scrubber.review();
     this.armAlarm();
@@ -363,14 +356,14 @@ export class Member {
 
   #run(inputs: readonly Input[]): void {
     const { sleep } = this.raft.state;
-    if (this.#room.isExhausted) this.#room.review(this.now());
+    if (this.#storageLimit.isExhausted) this.#storageLimit.review(this.now());
     for (const input of inputs) input();
     serveJoining(this.#parts);
     const maySleep = this.raft.maySleep(this.now());
     if (maySleep) this.#doChores(true);
-    this.#news.review();
+    this.#notifier.review();
     // If this node died while it tells, the others must be awake to tell instead.
-    const isBusy = this.#news.isTelling || this.#archiving.some((worker) => worker.isBusy);
+    const isBusy = this.#notifier.isTelling || this.#archiving.some((worker) => worker.isBusy);
     this.raft.replicate(this.now(), maySleep && !isBusy && this.#compaction.isDone);
     this.#take(null);
     this.#compact(sleep !== null && sleep === this.raft.state.sleep);
@@ -380,11 +373,11 @@ export class Member {
    * Only after the messages are made, because they may need entries that are compacted now. A follower does it too as it falls
    * asleep, and may remove rows in its sleep: nobody hears of that.
    */
-  #compact(sleepsOn: boolean): void {
-    if (!sleepsOn) this.#compaction.advance();
+  #compact(staysAsleep: boolean): void {
+    if (!staysAsleep) this.#compaction.advance();
     this.#take(null);
     if (!this.#compaction.removeDead()) return;
-    this.#room.gauge.removed();
+    this.#storageLimit.gauge.removed();
     this.#logs.forget();
     // Nobody waits for the disk then, and so the next removal comes after a pause.
     this.#wrote ??= "removed";
@@ -413,9 +406,9 @@ export class Member {
         this.#wrote = "before";
       }
       this.#log.written(persist);
-      this.tally.wrote(persist);
+      this.counters.wrote(persist);
       this.#compaction.written(persist);
-      this.#room.gauge.written(persist);
+      this.#storageLimit.gauge.written(persist);
     }
     this.#outbox.add(afterPersist, reply);
   }
@@ -424,7 +417,7 @@ export class Member {
   #withNotes(persist: Persist): Write {
     const { role, sleep } = this.raft.state;
     if (role.name !== "leader" || sleep === null || persist.sleep === null) return persist;
-    const parts = [this.#sweeper, ...this.#archiving, this.#room, this.#parts.quotas, this.#news];
+    const parts = [this.#sweeper, ...this.#archiving, this.#storageLimit, this.#parts.quotas, this.#notifier];
     return { ...persist, notes: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };
   }
 
@@ -448,7 +441,7 @@ export class Member {
   }
 
   #send(to: NodeId, messages: readonly Message[]): void {
-    this.tally.called(messages);
+    this.counters.sent(messages);
     this.#host.send(to, messages);
   }
 }

@@ -147,7 +147,7 @@ export class Node {
 
 /** The status of a node. A prepared node, which is no member yet, shows its storage. */
 function statusOf(boot: Boot, member: Member | null, clock: number): Status {
-  if (member === null) return { ...silentStatus(boot), clock };
+  if (member === null) return silentStatus(boot, clock);
   const { identity, phase } = boot;
   const { state, corruptEntries } = member.raft;
   const { currentTerm, leader, commitIndex, lastIndex, lastTerm, configuration, configurationIndex } = state;
@@ -155,7 +155,7 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   const peers =
     role.name === "leader" ? membersOf(configuration).map((id) => peerStatus(member, role, id)) : [];
   const { followsWriters, handedOver } = member.placement;
-  const { alarms, calls, rows } = member.tally;
+  const { alarms, calls, rows } = member.counters;
   // Spreads are slow, and the simulator asks for the status after every step.
   return {
     identity,
@@ -181,30 +181,31 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   };
 }
 
-function silentStatus({
-  identity,
-  phase,
-  hardState,
-  lastIndex,
-  lastTerm,
-  snapshot,
-}: Boot): Omit<Status, "clock"> {
+function silentStatus(boot: Boot, clock: number): Status {
+  const { identity, phase, hardState, lastIndex, lastTerm, snapshot } = boot;
   const { configuration, configurationIndex } = identity;
-  const { currentTerm } = hardState;
-  const silent = {
+  return {
+    identity,
+    phase,
+    clock,
+    configuration,
+    configurationIndex,
+    lastIndex,
+    lastTerm,
     role: "follower",
+    format: newestFormat,
+    peers: [],
+    load: { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 },
+    followsWriters: false,
+    handedOver: null,
+    currentTerm: hardState.currentTerm,
     leader: null,
     commitIndex: 0,
-    peers: [],
+    snapshotIndex: snapshot.index,
     corruptEntries: 0,
     asleep: false,
-    format: newestFormat,
-  } as const;
-  const load = { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 };
-  const placed = { followsWriters: false, handedOver: null };
-  const known = { configuration, configurationIndex, counters: { alarms: 0, calls: 0, rows: 0 } };
-  const log = { lastIndex, lastTerm, snapshotIndex: snapshot.index };
-  return { ...silent, ...placed, load, identity, phase, currentTerm, ...log, ...known };
+    counters: { alarms: 0, calls: 0, rows: 0 },
+  };
 }
 
 /** Only a leader knows the state of its peers. */

@@ -31,7 +31,12 @@ export class Admission {
 
   /** Waits until the request is within the share of its tenant. Throws the problem `too-many-requests`. */
   readonly admit = async (c: Context<AppEnv>, { cluster, prefix }: Caller): Promise<void> => {
-    this.#pace ??= this.#open(c);
+    this.#pace ??= new Pace({
+      share: tenantShareOf(c.env),
+      now: () => this.#world.now(),
+      after: byTimer,
+      seesAll: () => true,
+    });
     const pace = this.#pace;
     // The token names the account, not the path: the request may be for a cluster that its token is not for.
     const tenant = prefix && `${cluster} ${prefix}`;
@@ -61,15 +66,6 @@ export class Admission {
 
   async #turn(waitMs: number): Promise<void> {
     if (waitMs > 0) await this.#world.sleep(waitMs);
-  }
-
-  #open({ env }: Context<AppEnv>): Pace {
-    return new Pace({
-      share: tenantShareOf(env),
-      now: () => this.#world.now(),
-      after: byTimer,
-      seesAll: () => true,
-    });
   }
 }
 

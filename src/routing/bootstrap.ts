@@ -135,7 +135,7 @@ export function clusterExists(name: string, regions: readonly string[]): Problem
 }
 
 /** A node's status, or why there is none: `absent` belongs to no cluster. */
-export type Found = Status | "absent" | "unreachable";
+type Found = Status | "absent" | "unreachable";
 
 /** The status of the nodes of a cluster, as far as they can be reached. */
 export interface Survey {

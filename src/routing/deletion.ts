@@ -44,9 +44,7 @@ export async function undeleteCluster(api: Api, call: Call, name: string): Promi
 
 /** Writes it into the catalogue, and tells all. If this is cut off in between, the deliverer goes on. */
 async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
-  const { DELIVERERS: deliverers } = call.env;
-  const { cluster } = listed;
-  await reachingAll(leftMs(api, call), settleLater(deliverers, cluster), incomplete, "deletion-incomplete");
+  await inTime(api, call, settleLater(call.env.DELIVERERS, listed.cluster));
   return tellAll(api, call, await api.directory.put(call, listed));
 }
 
@@ -97,7 +95,7 @@ async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
     else await forgetSubscriptions(deliverers, cluster);
   };
   // A cluster that was never deleted has no nodes that could think so.
-  if (nodes > 0) await reachingAll(leftMs(api, call), tell(), incomplete, "deletion-incomplete");
+  if (nodes > 0) await inTime(api, call, tell());
   return listed;
 }
 
@@ -120,6 +118,10 @@ export async function settle({ directory }: Api, call: Call, name: string): Prom
   return listed.eraseAt !== null;
 }
 
-const incomplete = "Not all nodes could be reached. It goes on by itself.";
+/** Waits for calls to objects. Throws the problem `deletion-incomplete` if one fails, or at the deadline. */
+function inTime<T>(api: Api, call: Call, work: Promise<T>): Promise<T> {
+  const detail = "Not all nodes could be reached. The change continues by itself.";
+  return reachingAll(leftMs(api, call), work, detail, "deletion-incomplete");
+}
 
 const leftMs = ({ world }: Api, { deadline }: Call): number => deadline - world.now();

@@ -16,7 +16,9 @@ const pageBytesMax = 1_048_576;
 
 /** How often requests without a token may read the catalogue, ms. */
 const strangersMs = 60_000;
-const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() };
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
 
 /** A cluster in the catalogue, as its last entry has it. */
 export interface Listed {
@@ -112,7 +114,7 @@ export class Directory {
       const [listed, next] = [this.#known.get(asked.cluster.name), this.#next];
       if (listed !== undefined && listed.version !== asked.version) return listed;
       await this.#do(call, main, createCommand(CATALOGUE));
-      await this.#do(call, main, appendTo(CATALOGUE, asked, next));
+      await this.#do(call, main, appendOf(asked, next));
     }
   }
 
@@ -161,21 +163,20 @@ interface Entry
     Partial<Pick<Listed, "eraseAt" | "isErased" | "nodes">> {}
 
 /** The expected sequence number prevents that two requests change the catalogue at once. */
-function appendTo(log: string, { cluster, version: _, ...deletion }: Listed, expectedSeq: number): Command {
+function appendOf({ cluster, version: _, ...deletion }: Listed, expectedSeq: number): Command {
   const { name, regions } = cluster;
   const entry: Entry = deletion.nodes === 0 ? { name, regions } : { name, regions, ...deletion };
-  const value = utf8.encode.encode(JSON.stringify(entry));
+  const value = encoder.encode(JSON.stringify(entry));
   const records = encodeRecords([{ format: "json", headers: [], value }]);
-  return appendCommand(log, { count: 1, records }, { expectedSeq });
+  return appendCommand(CATALOGUE, { count: 1, records }, { expectedSeq });
 }
 
 function listedIn(page: Page): readonly Listed[] {
   return page.batches.flatMap(({ start, records }) =>
     decodeRecords(records).map(({ value }, at) => {
       // Clients can't append to this log.
-      const { name, regions, ...deletion } = JSON.parse(utf8.decode.decode(value)) as Entry;
-      const whole = { eraseAt: null, isErased: false, nodes: 0, ...deletion };
-      return { cluster: clusterOf(name, regions), version: start + at + 1, ...whole };
+      const { name, regions, ...deletion } = JSON.parse(decoder.decode(value)) as Entry;
+      return { ...unlisted, ...deletion, cluster: clusterOf(name, regions), version: start + at + 1 };
     }),
   );
 }

@@ -9,7 +9,7 @@ import { type Api, type Consistency, found, renew, type Visit, waitWithin } from
 import { type Call, callOf } from "./world.ts";
 
 /** How all pages of one request are read. */
-export interface ReadOptions extends Consistency {
+interface ReadOptions extends Consistency {
   /** The most records of a page. */
   readonly limit: number;
   readonly max_bytes: number;

@@ -135,8 +135,7 @@ export class Router {
       // It was not accepted at all, so this is not a read that timed out.
       attempts.note(answer.reason === "timeout" ? "not-leader" : answer.reason, answer.limit);
       const next = this.#hints.failed(present, this.#order(call, present), target, answer);
-      const isOver = isFinal(answer) || attempts.isDeleted(present.members.length);
-      if (isOver) throw attempts.problem();
+      if (isFinal(answer) || attempts.isDeleted(present.members.length)) throw attempts.problem();
       if (answer.reason === "outcome-unknown" && !isRepeatable) {
         if (!target.mayHandOn && next.node !== target.node) await this.wake(call, cluster, next.node);
         throw attempts.problem();
@@ -166,11 +165,12 @@ export class Router {
       if (answer.kind !== "failure") return { ...answer, node: node.id };
       attempts.note(answer.reason === "outcome-unknown" ? "timeout" : answer.reason, answer.limit);
       // Another request may have learned of newer members meanwhile.
-      const isNews = this.#roster.present(cluster) !== present;
+      const hasNewMembers = this.#roster.present(cluster) !== present;
       // Each node is asked once, because an overloaded node must not get more requests, and an archive that is down not either.
-      const isInVain = isFinal(answer) || ["archive-unavailable", "cluster-deleted"].includes(answer.reason);
-      if (isInVain && !isNews && at + 1 >= order.length) throw attempts.problem();
-      await this.#pause(call, cluster, attempts, isNews);
+      const isHopeless =
+        isFinal(answer) || ["archive-unavailable", "cluster-deleted"].includes(answer.reason);
+      if (isHopeless && !hasNewMembers && at + 1 >= order.length) throw attempts.problem();
+      await this.#pause(call, cluster, attempts, hasNewMembers);
       if (this.#roster.present(cluster) === present) continue;
       present = this.#roster.present(cluster);
       order = this.#readers(call, present);

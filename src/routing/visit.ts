@@ -59,6 +59,8 @@ export interface Consistency {
   readonly min_index: number;
 }
 
+type Freshness = Omit<Consistency, "timeout_ms">;
+
 /** Reads all that was acknowledged before. */
 export const newest = { consistency: "linearizable", min_index: 0 } as const;
 
@@ -66,7 +68,7 @@ export const newest = { consistency: "linearizable", min_index: 0 } as const;
 export function ask<Q extends Query>(
   { api, call, cluster }: Visit,
   query: Q,
-  { consistency, min_index }: Omit<Consistency, "timeout_ms">,
+  { consistency, min_index }: Freshness,
 ): Promise<QueryAnswer<ResultOf<Q>>> {
   const request = { kind: "query", query, consistency, minIndex: toIndex(min_index) } as const;
   return api.router.query(call, cluster, () => request);
@@ -145,8 +147,6 @@ export async function describeLog(
   await renew(visit, name, log.state, touch);
   return { log, index: answer.index };
 }
-
-type Freshness = Omit<Consistency, "timeout_ms">;
 
 /** How often nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. */
 const partsMax = 400;

@@ -8,41 +8,23 @@ import type { CommandRequest } from "../transport/protocol.ts";
 import { type AskableNode, answered, askInOrder } from "./ask.ts";
 import type { AppendMessage } from "./input.ts";
 
-/** The appends of one session. */
-export class SessionAppends {
-  readonly #queue: AppendQueue;
-  readonly #cluster: string;
-
-  constructor(cluster: string, node: AskableNode) {
-    this.#cluster = cluster;
-    this.#queue = new AppendQueue(node);
-  }
-
-  /** The client is gone. */
-  end(): void {
-    this.#queue.end();
-  }
-
-  /**
-   * Appends after all earlier appends to the same log. Throws the problems of the batch, of refusals and of failures.
-   */
-  async append(message: AppendMessage): Promise<Appended> {
-    const command = commandOf(message);
-    const { outcome } = answered(await this.#queue.append(command), this.#cluster);
-    if (outcome.kind === "refused") throw refusalProblem(outcome.refusal, command.name);
-    return outcome;
-  }
-}
-
-function commandOf(message: AppendMessage): AppendCommand {
+/** Appends after all earlier appends of the session to the same log. Throws the problems of the batch, refusals and failures. */
+export async function appendInOrder(
+  queue: AppendQueue,
+  message: AppendMessage,
+  cluster: string,
+): Promise<Appended> {
   const { contentType, ...batch } = message.batch();
-  return appendCommand(message.log, batch, {
+  const command = appendCommand(message.log, batch, {
     contentType,
     expectedSeq: message.expected_seq ?? null,
     producer: message.producer ?? null,
     fencingToken: message.fencing_token ?? null,
     closes: message.close,
   });
+  const { outcome } = answered(await queue.append(command), cluster);
+  if (outcome.kind === "refused") throw refusalProblem(outcome.refusal, command.name);
+  return outcome;
 }
 
 type AppendAnswer = AnswerOf<CommandRequest<AppendCommand>>;

@@ -18,13 +18,11 @@ import {
 
 /** The node of a session, which serves its requests. */
 export interface AskableNode {
-  readonly ask: Ask;
+  readonly ask: <R extends Request>(request: R) => Promise<AnswerOf<R>>;
   /** Ms since the epoch. */
   now(): number;
   pause(ms: number): Promise<void>;
 }
-
-export type Ask = <R extends Request>(request: R) => Promise<AnswerOf<R>>;
 
 /** How long to look for a leader, ms: an election may be under way. */
 const patienceMs = 10_000;
@@ -82,7 +80,7 @@ export async function askInOrder<C extends Command>(
     const asked: AnswerOf<CommandsRequest<C>> = isGone() ? unsent : await node.ask(request);
     const told = left.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
     const isLate = node.now() >= deadline || isGone();
-    const again = new Set(isLate ? [] : toBeAskedAnew(told));
+    const again = new Set(isLate ? [] : toSendAgain(told));
     for (const one of told) if (!again.has(one)) answer(one.at, one.answer);
     left = [...again];
     if (left.length > 0) await node.pause(retryMs);
@@ -90,7 +88,7 @@ export async function askInOrder<C extends Command>(
 }
 
 /** The commands to send again: after the last that may have happened, from the first on that found no leader. */
-function toBeAskedAnew<T extends { readonly answer: Answer }>(told: readonly T[]): readonly T[] {
+function toSendAgain<T extends { readonly answer: Answer }>(told: readonly T[]): readonly T[] {
   const open = told.slice(told.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
   const first = open.findIndex(({ answer }) => isUndone(answer));
   if (first === -1) return [];
@@ -123,7 +121,7 @@ function isUndone(answer: Answer): boolean {
 }
 
 /** A tail that a client asks for. */
-export interface WantedTail {
+interface WantedTail {
   readonly cluster: string;
   readonly log: string;
   readonly from: PageStart;

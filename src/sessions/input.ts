@@ -34,7 +34,7 @@ const start = z
 const append = z
   .strictObject({
     kind: z.literal("append"),
-    id: natural.openapi({ description: "The client's number for it." }),
+    id: natural.openapi({ description: "The client's number for the append." }),
     log,
     records: z.array(recordInput).min(1).max(BATCH_RECORDS_MAX),
     expected_seq: natural.optional().openapi({ description: "Append only if this is the log's tail." }),
@@ -42,11 +42,11 @@ const append = z
     producer: z
       .strictObject({ id: producerId, epoch: natural, seq: natural })
       .optional()
-      .openapi({ description: "It happens exactly once." }),
+      .openapi({ description: "With a producer, the append happens exactly once." }),
     close: z
       .boolean()
       .default(false)
-      .openapi({ description: "Seal the log with this batch, for ever.", default: false }),
+      .openapi({ description: "Seal the log permanently with this batch.", default: false }),
   })
   .openapi("SessionAppend", { description: "An append, as over HTTP." });
 
@@ -69,7 +69,7 @@ const tail = z
 
 const credit = z
   .strictObject({ kind: z.literal("credit"), tail: number, bytes: natural.min(1) })
-  .openapi("SessionCredit", { description: "Gives credit: so many more bytes may be sent." });
+  .openapi("SessionCredit", { description: "Gives credit: `bytes` more bytes may be sent." });
 const untail = z
   .strictObject({ kind: z.literal("untail"), tail: number })
   .openapi("SessionUntail", { description: "Ends a tail." });
@@ -91,7 +91,7 @@ type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof app
 export type Subject = { readonly id: number } | { readonly tail: number };
 
 /** A request with a valid `id` or `tail`, but not valid otherwise. */
-export interface InvalidMessage {
+interface InvalidMessage {
   readonly kind: "invalid";
   readonly subject: Subject;
   readonly problem: Problem;

@@ -34,8 +34,8 @@ const tailing = z
   .object({
     kind: z.literal("tailing"),
     tail,
-    next: natural.openapi({ description: "Where it begins." }),
-    credit: z.int().openapi({ description: "Its credit at the beginning, bytes." }),
+    next: natural.openapi({ description: "The first record that the tail sends." }),
+    credit: z.int().openapi({ description: "The tail's first credit, bytes." }),
   })
   .openapi("SessionTailing", { description: "A tail has begun." });
 
@@ -51,7 +51,7 @@ const error = z
     problem: problemOutput,
   })
   .openapi("SessionError", {
-    description: "The request of this `id`, or `tail`, was refused, with the problem that HTTP would give.",
+    description: "The request with this `id` or `tail` was refused. The problem is the same as over HTTP.",
   });
 
 const records = z
@@ -61,7 +61,7 @@ const records = z
     records: z.array(recordOutput),
     next: natural.openapi({ description: "Where to continue after a loss." }),
     log_tail: natural.openapi({ description: "The log's next sequence number." }),
-    bytes: natural.openapi({ description: "The credit that they used." }),
+    bytes: natural.openapi({ description: "The credit that these records used." }),
   })
   .openapi("SessionRecords");
 
@@ -83,7 +83,7 @@ const trimmed = z
 
 const dropped = z.object({ kind: z.literal("dropped"), tail, resume: next }).openapi("SessionDropped", {
   description:
-    "The tail is over: it had no credit, or its tenant no room, for too long while there was something to send.",
+    "The tail is over: its records waited too long, because it had no credit or its tenant had no room.",
 });
 
 const pong = z.object({ kind: z.literal("pong") }).openapi("SessionPong");

@@ -1,12 +1,12 @@
 import { allows, assertAllowed } from "../http/auth/auth.ts";
 import { internalProblem, Problem } from "../http/problem.ts";
 import type { FanOut } from "../node/reading/fan-out.ts";
-import type { TailEnd, TailPosition } from "../node/reading/replica.ts";
+import type { TailEnd } from "../node/reading/replica.ts";
 import { failureProblem } from "../routing/attempts.ts";
 import { lowered } from "../soft-invariant.ts";
 import { costMs, type Shares } from "../transport/pace.ts";
 import type { Carried, Request } from "../transport/protocol.ts";
-import { SessionAppends } from "./appends.ts";
+import { AppendQueue, appendInOrder } from "./appends.ts";
 import { type AskableNode, openTail } from "./ask.ts";
 import {
   type AppendMessage,
@@ -72,7 +72,7 @@ export class Session implements TailHome {
   readonly #fixed: Omit<SessionState, "tails">;
   readonly #tails: SessionTails;
   readonly #answers = new AnswerOrder();
-  readonly #appends: SessionAppends;
+  readonly #appends: AppendQueue;
   /** Characters of a message, at most. Only appends are long. */
   readonly #longest: number;
   readonly #resume = (): void => this.#tails.resume();
@@ -87,7 +87,7 @@ export class Session implements TailHome {
     const mayAppend = allows(grant, "append", cluster, grant.prefix);
     this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
     this.#asked = askedFor(node, fixed);
-    this.#appends = new SessionAppends(cluster, this.#asked);
+    this.#appends = new AppendQueue(this.#asked);
     this.format = formats[fixed.face];
     this.#tails = new SessionTails(node.tails, node.tailPlaces, this);
     for (const { id, ...position } of tails) this.#tails.begin(id, position);
@@ -222,7 +222,7 @@ export class Session implements TailHome {
     if (!room.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
     room.take(this.tenant, characters);
     try {
-      const appended = await this.#appends.append(message);
+      const appended = await appendInOrder(this.#appends, message, cluster);
       const give = this.#saying(appendedText(message.id, appended));
       return { outcome: "appended", seq: appended.start, give };
     } finally {
@@ -233,8 +233,9 @@ export class Session implements TailHome {
   async #tail({ tail: id, log, from, credit }: TailMessage): Promise<Answer> {
     const { grant, cluster } = this.#fixed;
     assertAllowed(grant, "read", cluster, log);
-    const open = (): Promise<TailPosition> => openTail(this.#asked, { cluster, log, from, credit });
-    const found = await this.#tails.reserve(id, credit, open);
+    const found = await this.#tails.reserve(id, credit, () =>
+      openTail(this.#asked, { cluster, log, from, credit }),
+    );
     const give = (): void => {
       const position = this.#tails.opened(id, found);
       this.deliver(tailingText(id, position));

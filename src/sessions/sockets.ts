@@ -42,7 +42,7 @@ const expiryStepMs = 10_000;
 const askTimeoutMs = 10_000;
 
 /** What the sockets need from their object. */
-export interface SocketParts {
+interface SocketParts {
   readonly state: DurableObjectState;
   readonly node: Node;
   readonly host: Host;
@@ -57,7 +57,7 @@ export class Sockets implements SocketFace, SessionNode {
   readonly tailPlaces = new Shares(TAILS_MAX);
   readonly room = new Shares(charactersMax);
   readonly unread: Unread<WebSocket>;
-  readonly #around: SocketParts;
+  readonly #parts: SocketParts;
   readonly #sessions = new Map<WebSocket, Session>();
   /**
    * The tenant of each socket. One that this node has closed keeps its place until its client closes it too: the platform still counts
@@ -68,9 +68,9 @@ export class Sockets implements SocketFace, SessionNode {
   /** When the first token expires, ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
 
-  constructor(around: SocketParts) {
-    const { state, node, host, tailOptions } = around;
-    this.#around = around;
+  constructor(parts: SocketParts) {
+    const { state, node, host, tailOptions } = parts;
+    this.#parts = parts;
     this.tails = new FanOut(() => node.replica, host, tailOptions);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
@@ -86,27 +86,27 @@ export class Sockets implements SocketFace, SessionNode {
   readonly ask = <R extends NodeRequest>(request: R): Promise<AnswerOf<R>> =>
     new Promise((resolve) => {
       const answer = (given: Answer): void => resolve(answerTo(request, given));
-      this.guard(() => this.#around.node.request(request, askTimeoutMs, true, answer));
+      this.guard(() => this.#parts.node.request(request, askTimeoutMs, true, answer));
     });
 
   readonly pause = (ms: number): Promise<void> =>
     new Promise((resolve) => {
-      this.#around.host.after(ms, resolve);
+      this.#parts.host.after(ms, resolve);
     });
 
-  readonly now = (): number => this.#around.host.now();
+  readonly now = (): number => this.#parts.host.now();
 
   log(line: object): void {
-    console.log(JSON.stringify({ ...line, node: this.#around.state.id.name }));
+    console.log(JSON.stringify({ ...line, node: this.#parts.state.id.name }));
   }
 
   guard(run: () => void): void {
-    this.#around.guard(run);
+    this.#parts.guard(run);
   }
 
   open(request: Request): Response {
     const opening = decodeOpening(new URL(request.url).searchParams.get("opening") ?? "");
-    const { replica } = this.#around.node;
+    const { replica } = this.#parts.node;
     if (replica === null || replica.isOut) return new Response("no member", { status: 404 });
     const { tenant = "" } = opening;
     const hasRoom = this.#places.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(readerOf(opening));
@@ -126,14 +126,14 @@ export class Sockets implements SocketFace, SessionNode {
 
   /** Charges work that can't wait for its turn. False if the tenant is too far beyond its share: then it must not be done. */
   #spend(tenant: string, ms: number, debtMs: number): boolean {
-    const pace = this.#around.node.replica?.pace;
+    const pace = this.#parts.node.replica?.pace;
     if (pace !== undefined && pace.debtMs(tenant) > debtMs) return false;
     this.charge(tenant, ms);
     return true;
   }
 
   charge(tenant: string, ms: number): void {
-    this.#around.node.replica?.pace.charge(tenant, ms);
+    this.#parts.node.replica?.pace.charge(tenant, ms);
   }
 
   get bells(): number {
@@ -154,15 +154,15 @@ export class Sockets implements SocketFace, SessionNode {
   }
 
   settled(): void {
-    if (this.#sessions.size > 0 && this.#around.node.replica?.isOut) this.#closeAll();
+    if (this.#sessions.size > 0 && this.#parts.node.replica?.isOut) this.#closeAll();
     this.#endExpired();
     this.tails.settled();
-    this.#around.node.followed(this.tails.hasSubscribers);
+    this.#parts.node.followed(this.tails.hasSubscribers);
   }
 
   #accept({ protocol, position, ...fixed }: SocketOpening): Response {
     const { 0: client, 1: socket } = new WebSocketPair();
-    const { state } = this.#around;
+    const { state } = this.#parts;
     state.acceptWebSocket(socket);
     state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(pingText, pongText));
     const tails = position === null ? [] : [{ id: ONLY_TAIL, ...position }];
@@ -207,7 +207,7 @@ export class Sockets implements SocketFace, SessionNode {
       this.#firstExpiresAt = times.reduce((first, at) => Math.min(first, at), Number.POSITIVE_INFINITY);
     }
     if (this.#firstExpiresAt < Number.POSITIVE_INFINITY)
-      this.#around.host.wakeAt(Math.ceil(this.#firstExpiresAt / expiryStepMs) * expiryStepMs);
+      this.#parts.host.wakeAt(Math.ceil(this.#firstExpiresAt / expiryStepMs) * expiryStepMs);
   }
 
   /** A removed node learns of no more commits, so its clients must continue at another node. */

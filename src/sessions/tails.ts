@@ -8,8 +8,8 @@ import type { TailFormat } from "./messages.ts";
 import { type SavedTail, sessionLimits } from "./protocol.ts";
 
 /** The tails of one session, by their client's numbers. */
-export class SessionTails implements TailGroup {
-  readonly #node: FanOut;
+export class SessionTails {
+  readonly #fanOut: FanOut;
   readonly #places: Shares;
   readonly #home: TailHome;
   /** The tail that began, or was last served, longest ago comes first. */
@@ -18,9 +18,9 @@ export class SessionTails implements TailGroup {
   readonly #reserved = new Map<number, number>();
 
   /** `places`: of all tails at the node. */
-  constructor(node: FanOut, places: Shares, home: TailHome) {
+  constructor(fanOut: FanOut, places: Shares, home: TailHome) {
     this.#places = places;
-    this.#node = node;
+    this.#fanOut = fanOut;
     this.#home = home;
   }
 
@@ -32,16 +32,19 @@ export class SessionTails implements TailGroup {
     return Array.from(this.#tails.values(), ({ id, position }) => ({ id, ...position }));
   }
 
+  /** What may be sent for all tails together, bytes. */
   get credit(): number {
     let sum = 0;
     for (const { position } of this.#tails.values()) sum += position.credit;
     return sum;
   }
 
+  /** The tails that sent more than their credit. */
   get overdrawn(): readonly SessionTail[] {
     return [...this.#tails.values()].filter(({ position }) => position.credit < 0);
   }
 
+  /** Puts a tail that was served behind the others. */
   served(tail: SessionTail): void {
     this.#tails.delete(tail.id);
     this.#tails.set(tail.id, tail);
@@ -95,7 +98,7 @@ export class SessionTails implements TailGroup {
     this.#change(() => {
       this.#tails.set(id, tail);
       this.#places.take(this.#home.tenant, 1);
-      this.#node.join(tail);
+      this.#fanOut.join(tail);
     });
   }
 
@@ -106,7 +109,7 @@ export class SessionTails implements TailGroup {
     this.#change(() => {
       this.#tails.delete(id);
       this.#places.giveBack(this.#home.tenant, 1);
-      this.#node.leave(tail);
+      this.#fanOut.leave(tail);
     });
   }
 
@@ -122,13 +125,13 @@ export class SessionTails implements TailGroup {
     if (before === undefined) return true;
     if (!this.#mayHave(bytes)) return false;
     if (tail === undefined) this.#reserved.set(id, before + bytes);
-    else this.#change(() => this.#node.grant(tail, bytes));
+    else this.#change(() => this.#fanOut.grant(tail, bytes));
     return true;
   }
 
   /** Makes all tails due, in turns. */
   resume(): void {
-    for (const tail of this.#tails.values()) this.#node.join(tail);
+    for (const tail of this.#tails.values()) this.#fanOut.join(tail);
   }
 
   /** Runs what changes the credit of all tails together. If they were held up until now, they are served in turns. */
@@ -150,29 +153,19 @@ export interface TailHome {
   ended(tail: SessionTail, why: TailEnd): void;
 }
 
-/** All tails of a session. One connection carries them, so what one of them sent beyond its credit holds up all. */
-interface TailGroup {
-  /** What may be sent for all tails together, bytes. */
-  readonly credit: number;
-  /** The tails that sent more than their credit. */
-  readonly overdrawn: readonly SessionTail[];
-  /** Puts a tail that was served behind the others. */
-  served(tail: SessionTail): void;
-}
-
 /** One tail of a session. */
 export class SessionTail implements Subscriber {
   /** Its client's number for it. */
   readonly id: number;
   readonly #home: TailHome;
-  readonly #group: TailGroup;
+  readonly #siblings: SessionTails;
   #position: TailPosition;
 
-  constructor(id: number, position: TailPosition, home: TailHome, group: TailGroup) {
+  constructor(id: number, position: TailPosition, home: TailHome, siblings: SessionTails) {
     this.id = id;
     this.#position = position;
     this.#home = home;
-    this.#group = group;
+    this.#siblings = siblings;
   }
 
   get tenant(): string {
@@ -184,13 +177,13 @@ export class SessionTail implements Subscriber {
   }
 
   get credit(): number {
-    const credit = Math.min(this.#position.credit, this.#group.credit);
+    const credit = Math.min(this.#position.credit, this.#siblings.credit);
     return credit > 0 && !this.#home.askForRoom() ? 0 : credit;
   }
 
   /** A tail that waits for room is dropped like a tail without credit, so its client can continue at another node. */
   get heldUpBy(): readonly SessionTail[] {
-    return this.#position.credit > 0 && this.#group.credit <= 0 ? this.#group.overdrawn : [this];
+    return this.#position.credit > 0 && this.#siblings.credit <= 0 ? this.#siblings.overdrawn : [this];
   }
 
   move(position: TailPosition): void {
@@ -201,7 +194,7 @@ export class SessionTail implements Subscriber {
 
   send(page: Page): number {
     const { message, bytes } = this.#home.format.records(this.id, page);
-    this.#group.served(this);
+    this.#siblings.served(this);
     this.#home.deliver(message);
     return bytes;
   }

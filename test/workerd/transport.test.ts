@@ -1,7 +1,7 @@
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
-import { Bill } from "../../src/node/measures.ts";
+import { ObjectCounters } from "../../src/node/measures.ts";
 import { ObjectHost, type ObjectParts } from "../../src/node/object/object-host.ts";
 import {
   abortNode,
@@ -49,7 +49,7 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
     unreachable: () => outcomes.push("lost"),
   };
   const host = new ObjectHost({
-    ...{ nodes: { idFromName: String, get }, bucket: null, bill: new Bill(Date.now) },
+    ...{ nodes: { idFromName: String, get }, bucket: null, counters: new ObjectCounters(Date.now) },
     ...{ messageTimeoutMs: 60_000, node: () => node, guard: (run: () => void) => run() },
   } as unknown as ObjectParts);
   const sendTo = async (...peers: readonly number[]): Promise<void> => {

@@ -29,18 +29,18 @@ export class PartsMissing extends Error {
 const volumesMax = 16;
 
 /**
- * Reads batches as of one committed entry: from rows, or from volumes if they are archived. Then the parts that are needed must be on
- * the shelf. Throws `PartsMissing` if they are not, and `StorageError`.
+ * Reads batches as of one committed entry: from rows, or from volumes if they are archived. Then the parts that are needed must be in
+ * the cache. Throws `PartsMissing` if they are not, and `StorageError`.
  */
 export class Reading {
   readonly #storage: Storage;
-  readonly #shelf: PartCache;
+  readonly #cache: PartCache;
   readonly #upTo: Index;
   readonly view: LogView;
 
-  constructor(storage: Storage, shelf: PartCache, upTo: Index) {
+  constructor(storage: Storage, cache: PartCache, upTo: Index) {
     this.#storage = storage;
-    this.#shelf = shelf;
+    this.#cache = cache;
     this.#upTo = upTo;
     this.view = storage.view(upTo);
   }
@@ -76,7 +76,7 @@ export class Reading {
     // So far it is only known in which volume it is.
     for (const place of partsFrom(this.view, span.log, found)) {
       if (place.part.timestamp < timestamp) continue;
-      const entries = this.#shelf.entries(place);
+      const entries = this.#cache.entries(place);
       if (entries === null) throw new PartsMissing([place]);
       const batch = entries.map(toStoredBatch).find((it) => it.timestamp >= timestamp);
       return toSeq(Math.min(span.until, Math.max(found, batch?.start ?? found)));
@@ -93,7 +93,7 @@ export class Reading {
       const place = parts.next();
       if (place.done === true) throw lost(log, next);
       used.push(place.value);
-      const entries = this.#shelf.entries(place.value);
+      const entries = this.#cache.entries(place.value);
       // All that this page needs is fetched together, or else one part could take the place of another.
       if (entries === null) throw new PartsMissing([...used, ...upcoming(parts, place.value, range)]);
       for (const entry of entriesFrom(entries, from)) {

@@ -44,7 +44,7 @@ export class Scrubber {
   /** The last row that was checked; null: none in this life of the object … */
   #checked: Index | null = null;
   /** … and the last of this round: rows that are written meanwhile don't keep old ones waiting. */
-  #roundEnd = toIndex(0);
+  #passEnd = toIndex(0);
   /** The damaged rows that are known, and when to ask for copies of them. */
   readonly #damaged = new Map<Index, number>();
   /** Damaged rows that another member has removed, or their records. So no reader needs them, and they go here too in time. */
@@ -104,11 +104,11 @@ export class Scrubber {
     this.#dueAt = now + everyHeartbeats * heartbeatMs;
     const isFirst = this.#checked === null;
     const last = this.#checked ?? toIndex(Math.floor(host.now()) % commitIndex);
-    const after = isFirst || last < this.#roundEnd ? last : toIndex(0);
-    if (isFirst || after === 0) this.#roundEnd = commitIndex;
+    const after = isFirst || last < this.#passEnd ? last : toIndex(0);
+    if (isFirst || after === 0) this.#passEnd = commitIndex;
     const rows = this.#hasSlept ? rowsAfterSleep : rowsMax;
     this.#hasSlept = false;
-    const { upTo, damaged } = storage.check(after, this.#roundEnd, bytesMax, rows);
+    const { upTo, damaged } = storage.check(after, this.#passEnd, bytesMax, rows);
     this.#checked = upTo;
     for (const index of damaged) this.found(index);
     // A row may also have been removed meanwhile.

@@ -184,13 +184,13 @@ class Gauge {
 }
 
 /** The ballast is about this part of the data … */
-const share = 1 / 8;
+const ballastShare = 1 / 8;
 /** … but at least this, bytes … */
-const bytesMin = 131_072;
+const ballastBytesMin = 131_072;
 /** … and twice the data, up to this size: the batch that passes the platform's limit can have 1 MiB, and the ballast must free more. */
 const batchRoomBytes = 2_097_152;
 /** … and at most what a leader can have under way. */
-const bytesMax = 16_777_216;
+const ballastBytesMax = 16_777_216;
 
 /** How often a node without ballast tries whether the platform has room again, ms. */
 const retryMs = 60_000;
@@ -211,7 +211,7 @@ class LastResort {
   /** `reserveBytes`: the ballast is at most a quarter of that. */
   constructor(ballast: Ballast, reserveBytes: number) {
     this.#ballast = ballast;
-    this.#bytesMax = Math.min(bytesMax, reserveBytes / 4);
+    this.#bytesMax = Math.min(ballastBytesMax, reserveBytes / 4);
     this.#mustWait = ballast.wasFull;
     if (ballast.wasFull) ballast.drop();
     this.#held = ballast.read();
@@ -231,7 +231,11 @@ class LastResort {
     const dataBytes = storageBytes - (this.#held ?? 0);
     if (this.#mustWait) this.#refused = { at: now, dataBytes };
     this.#mustWait = false;
-    const enough = Math.max(bytesMin, Math.min(batchRoomBytes, 2 * dataBytes), dataBytes * share);
+    const enough = Math.max(
+      ballastBytesMin,
+      Math.min(batchRoomBytes, 2 * dataBytes),
+      dataBytes * ballastShare,
+    );
     const wanted = 2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, enough)));
     if (this.#held !== null && this.#held >= wanted && this.#held <= 2 * wanted) return false;
     const refused = this.#refused;

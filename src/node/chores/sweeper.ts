@@ -21,18 +21,18 @@ export class Sweeper {
   /** The last entry that was checked … */
   #lastIndex: Index;
   /** … and the end of the log when this cycle began. */
-  #cycleEnd: Index;
+  #passEnd: Index;
 
   constructor(raft: Raft, storage: Storage, notes: Notes) {
     this.#raft = raft;
     this.#storage = storage;
     this.#looks = new Looks(storage, notes.sweeperLookedTo);
-    [this.#lastIndex, this.#cycleEnd] = notes.sweeper ?? [toIndex(0), toIndex(0)];
+    [this.#lastIndex, this.#passEnd] = notes.sweeper ?? [toIndex(0), toIndex(0)];
   }
 
   /** The leader falls asleep. Without the note, each life of its object would check the same first logs. */
   sleep(): Notes {
-    return { sweeper: [this.#lastIndex, this.#cycleEnd], sweeperLookedTo: this.#looks.sleep() };
+    return { sweeper: [this.#lastIndex, this.#passEnd], sweeperLookedTo: this.#looks.sleep() };
   }
 
   /**
@@ -52,7 +52,7 @@ export class Sweeper {
     const { role, lastIndex, sleep } = this.#raft.state;
     if (role.name !== "leader" || sleep !== null || now < this.#dueAt) return;
     this.#dueAt = now + intervalMs;
-    if (this.#lastIndex >= this.#cycleEnd) this.#begin(lastIndex);
+    if (this.#lastIndex >= this.#passEnd) this.#begin(lastIndex);
     const { changed, turns: logsMax } = this.#looks.next(lastIndex);
     const page = this.#storage.swept(this.#lastIndex, logsMax, lastIndex);
     // An entry of one log changes nothing for the others.
@@ -66,12 +66,12 @@ export class Sweeper {
       if (!check(life)) return;
       this.#lastIndex = life.index;
     }
-    if (page.length < logsMax) this.#lastIndex = this.#cycleEnd;
+    if (page.length < logsMax) this.#lastIndex = this.#passEnd;
   }
 
   /** Later changes have their turn in the next cycle, so that busy logs do not keep quiet ones waiting. */
   #begin(lastIndex: Index): void {
     this.#lastIndex = toIndex(0);
-    this.#cycleEnd = lastIndex;
+    this.#passEnd = lastIndex;
   }
 }

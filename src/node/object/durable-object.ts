@@ -13,7 +13,7 @@ import type { Answer } from "../../transport/protocol.ts";
 import { decodeCall, encodeReply } from "../../transport/request-codec.ts";
 import type { Status } from "../../transport/status.ts";
 import type { Host } from "../host.ts";
-import { Bill, servedLine } from "../measures.ts";
+import { ObjectCounters, servedLine } from "../measures.ts";
 import { Node } from "../node.ts";
 import { type NodeVars, optionsFrom } from "../options.ts";
 import { Alarm } from "./alarm.ts";
@@ -58,9 +58,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   #sockets: SocketFace | null = null;
   readonly #host: ObjectHost;
   readonly #startedAt = Date.now();
-  readonly #bill = new Bill(() => Date.now());
-  #requests = 0;
-  #socketMessages = 0;
+  readonly #counters = new ObjectCounters(() => Date.now());
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     super(ctx, env);
@@ -75,9 +73,9 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     });
     const options = optionsFrom(env);
     const host = new ObjectHost({
-      bill: this.#bill,
+      counters: this.#counters,
       storage: this.openStorage(),
-      ballast: new Ballast(this.#bill.counting(ctx.storage).sql, endedFull.delete(ctx.id.toString())),
+      ballast: new Ballast(this.#counters.counting(ctx.storage).sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
       nodes: env.NODES,
       deliverers: env.DELIVERERS,
@@ -108,18 +106,18 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   /** Where this node keeps its state. */
   protected openStorage(): Storage {
-    return new SqliteStorage(this.#bill.counting(this.ctx.storage));
+    return new SqliteStorage(this.#counters.counting(this.ctx.storage));
   }
 
   #setAlarm(at: number): void {
-    this.#bill.rowsWritten += 1;
+    this.#counters.rowsWritten += 1;
     void this.ctx.storage.setAlarm(at);
   }
 
   override async fetch(request: Request): Promise<Response> {
-    this.#requests += 1;
+    this.#counters.requests += 1;
     try {
-      return await this.#bill.until(this.#route(pathOf(request), request));
+      return await this.#counters.until(this.#route(pathOf(request), request));
     } catch (error) {
       if (error instanceof CodecError) return new Response(error.message, { status: 400 });
       if (isFullError(error)) this.#stop(error);
@@ -135,7 +133,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
-    this.#socketMessages += 1;
+    this.#counters.socketMessages += 1;
     this.#run(() => this.#sockets?.message(socket, message));
   }
 
@@ -198,22 +196,16 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const status = this.#node.status();
     if (status === null) return null;
     const storageBytes = this.ctx.storage.sql.databaseSize;
-    const { rowsWritten, activeMs } = this.#bill;
-    const events = { requests: this.#requests, socketMessages: this.#socketMessages };
-    const work = { ...events, rowsWritten, activeMs };
-    const { roundTrips, archive } = this.#host;
-    const calls = {
-      roundTripsMs: roundTrips.shortestMs,
-      ...(archive !== null && { archiveFailures: archive.failures, archiveIsFailing: archive.isFailing }),
-    };
+    const { archive } = this.#host;
+    const archived = archive && { archiveFailures: archive.failures, archiveIsFailing: archive.isFailing };
     const counted = this.#node.measures;
     const tenants = (counted?.tenants ?? []).map((one) => ({
       ...one,
       sockets: this.#sockets?.heldBy(one.tenant) ?? 0,
     }));
-    const measures = { ...counted, tenants, ...work, startedAt: this.#startedAt, storageBytes, ...calls };
+    const ofObject = { ...this.#counters.measures, startedAt: this.#startedAt, storageBytes, ...archived };
     const load = { ...status.load, readers: status.load.readers + (this.#sockets?.bells ?? 0) };
-    return { ...status, load, measures };
+    return { ...status, load, measures: { ...counted, tenants, ...ofObject } };
   }
 
   async #messages(body: Uint8Array): Promise<Uint8Array> {

@@ -10,7 +10,7 @@ import { Clock, Deadlines } from "../../transport/time.ts";
 import { TransportError } from "../../transport/transport-error.ts";
 import { Bucket } from "../archive/bucket.ts";
 import type { Host } from "../host.ts";
-import { type Bill, RoundTrips } from "../measures.ts";
+import type { ObjectCounters } from "../measures.ts";
 import type { Node } from "../node.ts";
 import type { Alarm } from "./alarm.ts";
 
@@ -19,7 +19,7 @@ export interface ObjectParts {
   readonly storage: Storage;
   readonly ballast: Ballast;
   readonly alarm: Alarm;
-  readonly bill: Bill;
+  readonly counters: ObjectCounters;
   readonly nodes: DurableObjectNamespace;
   readonly deliverers: DurableObjectNamespace;
   /** For archived records; null: there is no archive. */
@@ -51,26 +51,25 @@ export class ObjectHost implements Host {
   readonly ballast: Ballast;
   readonly archive: Bucket | null;
   readonly trace: RaftTrace | null;
-  readonly roundTrips = new RoundTrips();
-  readonly #around: ObjectParts;
+  readonly #parts: ObjectParts;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
-  #news: NewsLink | null = null;
+  #delivererLink: NewsLink | null = null;
 
-  constructor(around: ObjectParts) {
+  constructor(parts: ObjectParts) {
     const clock = new Clock(() => this.now());
     this.#deadlines = new Deadlines(() => clock.now(), lingerMs);
-    this.storage = around.storage;
-    this.ballast = around.ballast;
-    this.archive = around.bucket && this.#openBucket(around.bucket, around);
-    this.trace = around.trace;
-    this.#around = around;
+    this.storage = parts.storage;
+    this.ballast = parts.ballast;
+    this.archive = parts.bucket && this.#openBucket(parts.bucket, parts);
+    this.trace = parts.trace;
+    this.#parts = parts;
   }
 
-  #openBucket(bucket: R2Bucket, { nodes, guard, bill }: ObjectParts): Bucket {
+  #openBucket(bucket: R2Bucket, { nodes, guard, counters }: ObjectParts): Bucket {
     const prefix = (): string => archivePrefix(nodes, this.#cluster());
     const { after } = this.#deadlines;
-    return new Bucket({ bucket, prefix, after, guard, until: (work) => bill.until(work) });
+    return new Bucket({ bucket, prefix, after, guard, until: (work) => counters.until(work) });
   }
 
   now(): number {
@@ -82,12 +81,12 @@ export class ObjectHost implements Host {
   }
 
   send(to: NodeId, messages: readonly Message[]): void {
-    const { messageTimeoutMs, guard, node, bill } = this.#around;
+    const { messageTimeoutMs, guard, node, counters } = this.#parts;
     const isKept = this.#links.has(to);
     const sentAt = this.now();
-    bill.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
+    counters.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
       (answers) => {
-        this.roundTrips.answered(to, this.now() - sentAt);
+        counters.answered(to, this.now() - sentAt);
         guard(() => node().receive(answers, () => {}));
       },
       (error: unknown) => {
@@ -97,32 +96,32 @@ export class ObjectHost implements Host {
           this.send(to, messages);
           return;
         }
-        this.roundTrips.lost(to);
+        counters.lost(to);
         guard(() => node().unreachable(to));
       },
     );
   }
 
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    const { guard, bill } = this.#around;
+    const { guard, counters } = this.#parts;
     const options = { timeoutMs, forwarded: true, knownIndex: null, knownRecoveryTerm: 0 };
-    bill.until(askNode(this.#linkTo(to), request, options)).then(
+    counters.until(askNode(this.#linkTo(to), request, options)).then(
       (reply) => guard(() => answer(reply.answer)),
       () => guard(() => answer(null)),
     );
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
-    const { deliverers, guard } = this.#around;
-    this.#news ??= new NewsLink(deliverers, this.#cluster());
-    this.#news.tell(names).then(
+    const { deliverers, guard } = this.#parts;
+    this.#delivererLink ??= new NewsLink(deliverers, this.#cluster());
+    this.#delivererLink.tell(names).then(
       () => guard(() => heard(true)),
       () => guard(() => heard(false)),
     );
   }
 
   sync(done: () => void): void {
-    const { sync, guard } = this.#around;
+    const { sync, guard } = this.#parts;
     sync().then(
       () => guard(done),
       (error: unknown) =>
@@ -133,11 +132,11 @@ export class ObjectHost implements Host {
   }
 
   wakeAt(at: number): void {
-    this.#around.alarm.ensure(at, this.now());
+    this.#parts.alarm.ensure(at, this.now());
   }
 
   after(ms: number, run: () => void): () => void {
-    return this.#deadlines.after(ms, () => this.#around.guard(run));
+    return this.#deadlines.after(ms, () => this.#parts.guard(run));
   }
 
   /**
@@ -152,13 +151,13 @@ export class ObjectHost implements Host {
   }
 
   #linkTo(id: NodeId): NodeLink {
-    const { nodes, node } = this.#around;
+    const { nodes, node } = this.#parts;
     const region = node().configuration?.regions[id] ?? "";
     return linkTo(nodes, { cluster: this.#cluster(), id, region }, this.#deadlines.after);
   }
 
   #cluster(): string {
-    const { identity } = this.#around.node();
+    const { identity } = this.#parts.node();
     if (identity === null) throw new Error("a node of no cluster has no peers");
     return identity.cluster;
   }

@@ -43,17 +43,17 @@ const FORKS_MAX = 1_000;
 const emptyCache = new PartCache(null);
 
 /**
- * Answers a query from a node's own rows, and from parts of volumes on the shelf, as of `upTo`. `PartsMissing` if more parts must be
+ * Answers a query from a node's own rows, and from parts of volumes in the cache, as of `upTo`. `PartsMissing` if more parts must be
  * fetched first. Throws `StorageError` if this copy is damaged.
  */
 export function resultOf(
   query: Query,
   storage: Storage,
   upTo: Index,
-  shelf = emptyCache,
+  cache = emptyCache,
 ): QueryResult | PartsMissing {
   try {
-    return evaluate(query, storage, upTo, shelf);
+    return evaluate(query, storage, upTo, cache);
   } catch (error) {
     if (error instanceof PartsMissing) return error;
     throw error;
@@ -61,13 +61,13 @@ export function resultOf(
 }
 
 /** As `resultOf`, but throws `PartsMissing`. */
-export function evaluate(query: Query, storage: Storage, upTo: Index, shelf = emptyCache): QueryResult {
+export function evaluate(query: Query, storage: Storage, upTo: Index, cache = emptyCache): QueryResult {
   if (query.kind === "names") return { kind: "names", names: storage.names({ ...query, upTo }) };
   if (query.kind === "rows") return rows(query, storage, upTo);
   if (query.kind === "usage") return usageOf(query, storage, upTo);
   if (query.kind === "quotas")
     return { kind: "quotas", quotas: storedQuotas(query.tenant, storage.view(upTo)) };
-  const reading = new Reading(storage, shelf, upTo);
+  const reading = new Reading(storage, cache, upTo);
   const { view } = reading;
   if (query.kind === "archived") return archived(query, reading);
   if (query.kind === "logs") return logs(query, view, storage, upTo);

@@ -16,14 +16,14 @@ export class Replica {
   readonly pace: Pace;
   readonly #raft: Raft;
   readonly #storage: Storage;
-  readonly #shelf: PartCache;
+  readonly #cache: PartCache;
   readonly #scrubber: Scrubber;
 
-  constructor(raft: Raft, storage: Storage, shelf: PartCache, scrubber: Scrubber, pace: Pace) {
+  constructor(raft: Raft, storage: Storage, cache: PartCache, scrubber: Scrubber, pace: Pace) {
     this.pace = pace;
     this.#raft = raft;
     this.#storage = storage;
-    this.#shelf = shelf;
+    this.#cache = cache;
     this.#scrubber = scrubber;
   }
 
@@ -64,16 +64,16 @@ export class Replica {
   }
 
   /**
-   * Answers a query from the rows here, and from parts of volumes on the shelf, as of `upTo`, a readable index. Null if this copy is
+   * Answers a query from the rows here, and from parts of volumes in the cache, as of `upTo`, a readable index. Null if this copy is
    * damaged, which concerns only this query. If parts of volumes are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
-    return this.#scrubber.intact(() => resultOf(query, this.#storage, upTo, this.#shelf));
+    return this.#scrubber.intact(() => resultOf(query, this.#storage, upTo, this.#cache));
   }
 
   /** As `PartCache.fetch`. */
   fetch({ places }: PartsMissing, reader: PartsReader): void {
-    this.#shelf.fetch(places, reader);
+    this.#cache.fetch(places, reader);
   }
 }
 

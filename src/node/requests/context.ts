@@ -18,7 +18,7 @@ import type { Placement } from "../chores/placement.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 import type { StorageLimit } from "../chores/storage-limit.ts";
 import type { Host } from "../host.ts";
-import type { Tally } from "../measures.ts";
+import type { NodeCounters } from "../measures.ts";
 import type { RecentLogs } from "../reading/recent.ts";
 import type { Replica } from "../reading/replica.ts";
 import type { Quotas } from "./quotas.ts";
@@ -36,7 +36,7 @@ export interface RequestContext {
 }
 
 /** An append that waits for others which it can share an entry with. */
-export interface JoiningAppend {
+interface JoiningAppend {
   readonly command: AppendCommand;
   readonly caller: Caller;
 }
@@ -57,13 +57,13 @@ export interface MemberParts {
   readonly replica: Replica;
   readonly intact: Scrubber["intact"];
   readonly raft: Raft;
-  readonly room: StorageLimit;
+  readonly storageLimit: StorageLimit;
   readonly pace: Pace;
   readonly quotas: Quotas;
   readonly waiting: Waiting;
   readonly placement: Placement;
-  readonly news: Notifier;
-  readonly tally: Tally;
+  readonly notifier: Notifier;
+  readonly counters: NodeCounters;
   /** The logs after all entries of the leader. */
   readonly logs: RecentLogs;
   /** Appends of the group at hand that are not decided yet. */
@@ -131,9 +131,9 @@ export function handOn(
   const lost = ifLost[request.kind];
   context.ticket.ifLate = () => failure(parts, lost);
   const entered = commands ? { ...request, near: request.near ?? id } : request;
-  parts.tally.calls += 1;
+  parts.counters.calls += 1;
   parts.host.forward(leader, entered, context.timeoutMs, (answer) => {
-    if (answer === null) parts.tally.lost(leader);
+    if (answer === null) parts.counters.lost(leader);
     ticket.answer(answer ?? failure(parts, lost));
   });
 }

@@ -98,7 +98,7 @@ function propose(
   const limit = quotas.length === 0 ? null : parts.quotas.admit(quotas, entry, parts.now());
   if (limit !== null) return failAll(parts, limit, shares);
   const data = encodeLogEntry(entry);
-  const proposal = parts.room.takes(entry, data.byteLength, parts.logs)
+  const proposal = parts.storageLimit.takes(entry, data.byteLength, parts.logs)
     ? parts.raft.propose(data, formatOf(entry))
     : "storage-full";
   if (typeof proposal === "string") return failAll(parts, proposal, shares);
@@ -108,7 +108,7 @@ function propose(
   parts.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
   if (entry.kind === "document" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
-    parts.news.documented(index, entry.value === null);
+    parts.notifier.documented(index, entry.value === null);
   const whole = outcome(index, term);
   for (const { caller, of } of shares) {
     if (isAppend) parts.placement.appended(caller.near, parts.now());

@@ -7,7 +7,7 @@ import { advanced } from "../../soft-invariant.ts";
 import type { Storage } from "../../storage/contract.ts";
 import type { Answer } from "../../transport/protocol.ts";
 import type { Host } from "../host.ts";
-import type { Tally } from "../measures.ts";
+import type { NodeCounters } from "../measures.ts";
 import type { Load } from "./load.ts";
 
 /**
@@ -187,7 +187,7 @@ interface Parts {
   readonly host: Host;
   readonly load: Load;
   readonly waiting: Waiting;
-  readonly tally: Tally;
+  readonly counters: NodeCounters;
 }
 
 /**
@@ -225,11 +225,11 @@ export class Readers {
 
   /** To be called after each group. */
   review(): void {
-    const { raft, host, tally } = this.#parts;
+    const { raft, host, counters } = this.#parts;
     const { leader, id } = raft.state;
     if (this.#isTold || leader === null || leader === id || !this.#isKeptWaiting()) return;
     this.#isTold = true;
-    tally.calls += 1;
+    counters.calls += 1;
     host.forward(leader, { kind: "read-index" }, this.#timeoutMs, () => {});
   }
 
