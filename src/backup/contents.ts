@@ -18,18 +18,18 @@ import { BackupError, type End, type Head, type LogRow, logRowsOf, type Part } f
 export interface FoundLog {
   readonly id: LogId;
   readonly name: string;
-  /** The newest one, even if it is of after the moment. */
+  /** The newest state, even if it comes from after the moment. */
   readonly state: LogState;
   readonly deleted: boolean;
   /** The next sequence number, at the moment. */
   readonly tail: Seq;
-  /** Of its last entry, at the moment. */
+  /** The time of the log's last entry, at the moment. */
   readonly timestamp: number;
-  /** It changed after the moment. */
+  /** Whether the log changed after the moment. */
   readonly isCut: boolean;
-  /** The batch without records that sealed it. */
+  /** The producer of the batch without records that sealed the log. */
   readonly sealedBy: ProducerTuple | null;
-  /** Positions by name. */
+  /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
   /** The records that come from its archive, in order. */
   readonly archived: readonly Span[];
@@ -45,9 +45,9 @@ interface Span {
 export interface Contents {
   readonly head: Head;
   readonly end: End;
-  /** In the order of their creation; deleted ones too. */
+  /** The logs in the order of their creation, including deleted ones. */
   readonly logs: readonly FoundLog[];
-  /** Their newest documents, by id. */
+  /** The newest document of each subscription, by id. */
   readonly subscriptions: ReadonlyMap<string, Uint8Array>;
   /** The newest stored limits of tenants. */
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
@@ -84,7 +84,10 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   return { head, end, logs: logs.toSorted((a, b) => a.id - b.id), subscriptions, limits };
 }
 
-/** By name. The parts of a backup are read at different times, so the first ones may have rows of earlier lives. */
+/**
+ * The newest life of each name. The parts of a backup are read at different times, so the first ones may have rows of earlier
+ * lives.
+ */
 function newestOf(lives: Iterable<Life>): Map<string, Life> {
   const newest = new Map<string, Life>();
   for (const life of lives)
@@ -92,16 +95,16 @@ function newestOf(lives: Iterable<Life>): Map<string, Life> {
   return newest;
 }
 
-/** Gathers the rows of one life. They come in their order, but for archived ones. */
+/** Gathers the rows of one life. They come in their order, except for archived ones. */
 class Life {
   readonly id: LogId;
   name: string | null = null;
-  /** Its documents that are no consumers, by key. */
+  /** The documents that are not consumers, by key. */
   readonly documents = new Map<string, Uint8Array>();
   readonly #consumers = new Map<string, Seq>();
   #state: LogState | null = null;
   #deleted = false;
-  /** Where its records end at the moment; null: it has no rows of before. */
+  /** Where the records end at the moment. Null: the life has no rows before the moment. */
   #end: number | null = null;
   /** Where the first row after the moment begins. */
   #next = Number.POSITIVE_INFINITY;
@@ -127,7 +130,7 @@ class Life {
     if (entry.kind === "alter" && entry.batch === null) this.#sealedBy = entry.producer ?? this.#sealedBy;
   }
 
-  /** Only the records count: the row of their volume has a newer state. */
+  /** Adds an archived row. Only its records count, because the row of their volume has a newer state. */
   addArchived({ entry }: LogRow, late: boolean): void {
     const end = this.#place(entry, late);
     const last = this.#archived.at(-1);
@@ -140,18 +143,18 @@ class Life {
   /** Returns where the records of an entry end. */
   #place(entry: LogEntry, late: boolean): number {
     const end = entry.start + (batchOf(entry)?.count ?? 0);
-    // Rows before it may be gone, so a late one also shows where the log went on.
+    // Earlier rows may be gone, so a late row also shows where the log continued.
     if (late) this.#next = Math.min(this.#next, entry.start);
     else this.#end = Math.max(this.#end ?? 0, end);
     if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
     return end;
   }
 
-  /** A consumer's position can't be known as of an earlier moment. */
+  /** Adds a document, even a late one: a consumer's position can't be known as of an earlier moment. */
   #document({ key, value }: DocumentEntry): void {
     if (!key.startsWith(CONSUMER_PREFIX) || this.name === TENANTS_LOG) {
       if (value === null) this.documents.delete(key);
-      // Its own copy: the value is a part of a large frame.
+      // The value is copied, because it is a part of a large frame.
       else this.documents.set(key, value.slice());
       return;
     }
@@ -160,7 +163,7 @@ class Life {
     else this.#consumers.set(consumer, decodeConsumer(value).position);
   }
 
-  /** Null for a log of the system, and for one that did not exist yet. */
+  /** The log as of the moment. Null: it is a log of the system, or did not exist yet. */
   found(until: Moment): FoundLog | null {
     const { id, name } = this;
     const state = this.#state;
@@ -173,13 +176,13 @@ class Life {
   }
 }
 
-/** A log to bring back. */
+/** A log to restore. */
 export interface Target {
   readonly log: FoundLog;
-  /** Its name from now on. */
+  /** The log's name after the restore. */
   readonly name: string;
   readonly state: LogState;
-  /** Its records that come from the archive, also those of other logs that are copied. */
+  /** The records that come from the archive, including records that are copied from other logs. */
   readonly archived: readonly Span[];
 }
 
@@ -188,11 +191,11 @@ export interface Source {
   readonly target: Target;
   readonly from: number;
   readonly until: number;
-  /** Another log has appended them, so the target does not know their producers. */
+  /** Whether another log has appended the records. Then the target does not know their producers. */
   readonly isInherited: boolean;
 }
 
-/** What is brought back, and from where: by the life that has the records. */
+/** What is restored, and from where. `sources` is by the life that has the records. */
 export interface Selection {
   readonly targets: readonly Target[];
   readonly sources: ReadonlyMap<LogId, Source>;
@@ -200,7 +203,7 @@ export interface Selection {
 
 const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: false };
 
-/** All logs. A fork stays one, as long as its source is there. */
+/** Selects all logs. A fork stays a fork if the backup has its source. */
 export function allLogs({ logs }: Contents): Selection {
   const present = new Set(logs.map(({ id }) => id));
   const targets = logs.map((log) => {
@@ -211,7 +214,7 @@ export function allLogs({ logs }: Contents): Selection {
   return { targets, sources: new Map(targets.map((target) => [target.log.id, { target, ...everything }])) };
 }
 
-/** One log under another name. A fork gets copies of its source's records. Null: there is no such log. */
+/** Selects one log under another name. A fork gets copies of its source's records. Null: there is no such log. */
 export function oneLog({ logs }: Contents, from: string, name: string): Selection | null {
   const log = logs.find((found) => found.name === from && !found.deleted);
   if (log === undefined) return null;

@@ -4,26 +4,26 @@ import { failureIn, unreachable } from "../client/failure.ts";
 import { backoffMs, pause } from "../client/pause.ts";
 import { BackupError, decodePart, type End, framesOf, type Head, isSameBackup, type Part } from "./parts.ts";
 
-/** An answer that is silent for this long was cut off, ms. */
+/** How long an answer may be silent before it counts as cut off, ms. */
 const silenceMs = 30_000;
-/** How often in a row nothing comes before it is given up. */
+/** The most attempts in a row that bring nothing. */
 const attemptsMax = 10;
 
 /** Where a backup is written. */
 export interface Destination {
-  /** Null: nothing is there yet. */
+  /** The head that was written. Null: nothing is written yet. */
   readonly head: Head | null;
-  /** All rows up to here are there. */
+  /** All rows up to this index are written. */
   readonly after: number;
-  /** Adds the next part; `payload` is its frame's. */
+  /** Adds the next part. `payload` is the payload of its frame. */
   append(payload: Uint8Array, part: Part): Promise<void>;
 }
 
-/** Hears how a download goes on. */
+/** Follows the progress of a download. */
 interface DownloadWatch {
   /** `done` entries of about `total` are there. */
   onProgress?(done: number, total: number): void;
-  /** The cluster does not go on, and is asked again. */
+  /** Called when the answer broke off, before the cluster is asked again. */
   onLost?(error: unknown): Promise<void>;
 }
 
@@ -35,7 +35,7 @@ interface Received {
 }
 
 /**
- * Brings a backup to its end, also through lost connections. `connection` is one to `main`. Throws `BackupError`, what
+ * Downloads a backup to its end, even if connections are lost. `connection` leads to `main`. Throws `BackupError`, what
  * `destination` throws, and `TimberlineError` if the cluster refuses, or can't be reached.
  */
 export async function download(
@@ -64,7 +64,10 @@ export async function download(
   }
 }
 
-/** The next parts, as far as they come. Throws only if it makes no sense to ask again. `isKnown`: the cluster has answered before this. */
+/**
+ * The next parts, as far as they come. Throws only if it makes no sense to ask again. `isKnown`: the cluster has answered
+ * before this.
+ */
 async function* received(
   connection: Connection,
   cluster: string,
@@ -79,7 +82,7 @@ async function* received(
       else if (!isSameBackup(next.part, head)) throw beganAsAnother();
     }
   } catch (error) {
-    // It is asked to go on beyond its end.
+    // The cluster was asked to continue beyond its end.
     if (destination.after > 0 && isProblem(error, "invalid-request")) throw beganAsAnother();
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
@@ -92,7 +95,7 @@ async function* received(
 const beganAsAnother = (): BackupError =>
   new BackupError("other", "The existing data belongs to another backup.");
 
-/** Whether the cluster has answered that it can't now. */
+/** Whether the cluster has answered that it can't serve this now. */
 const isTemporary = (error: unknown): boolean =>
   error instanceof TimberlineError &&
   (error.problem.status >= 500 || error.problem.status === 429) &&

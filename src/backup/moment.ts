@@ -7,7 +7,7 @@ export interface Moment {
   readonly time: number;
 }
 
-/** As much as a backup has. */
+/** The moment at the end of any backup. */
 export const theEnd: Moment = { index: Number.POSITIVE_INFINITY, time: Number.POSITIVE_INFINITY };
 
 /** Whether an entry came after the moment. */

@@ -12,21 +12,25 @@ const backupVersion = 1;
 const mark = "timberline-backup";
 
 /**
- * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). This version writes and reads lists of one.
- * A group is a head, rows in their order with the archived ones between them, and an end with its moment and its range. Each is a frame.
+ * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). This version writes and reads
+ * lists of one. A group is a head, rows in their order with the archived ones between them, and an end with its moment and
+ * its range. Each is a frame.
  */
 export type Part = Head | Rows | Archived | End;
 
 export interface Head {
   readonly kind: "head";
   readonly cluster: string;
-  /** Tells clusters of one name apart, ms since the epoch: when the cluster was first backed up. 0: it was too full to note it. */
+  /**
+   * When the cluster was first backed up, ms since the epoch. It tells clusters of one name apart. 0: it was too full to note
+   * it.
+   */
   readonly since: number;
   /** The term of the cluster's last forced recovery, which can lose rows that a part has already. 0: there was none. */
   readonly recoveryTerm: number;
 }
 
-/** Whether an answer with this head goes on with the backup that has that one. */
+/** Whether two heads belong to the same backup, so that one answer can continue the other. */
 export const isSameBackup = (a: Head, b: Head): boolean =>
   a.cluster === b.cluster && a.since === b.since && a.recoveryTerm === b.recoveryTerm;
 
@@ -44,7 +48,7 @@ interface Archived {
   readonly entries: readonly Entry[];
 }
 
-/** The rows before are the cluster as it was at `index`, at a time in ms since the epoch. */
+/** The end of a backup. Its rows are the cluster as of `index`. `at` is that time, ms since the epoch. */
 export interface End {
   readonly kind: "end";
   readonly index: Index;
@@ -52,12 +56,12 @@ export interface End {
 }
 
 /**
- * `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it is no backup. `newer`: a
- * later version wrote it. `other`: it goes on with another backup.
+ * What is wrong with a backup. `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it
+ * is not a backup. `newer`: a later version wrote it. `other`: it continues another backup.
  */
 type Fault = "cut" | "damaged" | "foreign" | "newer" | "other";
 
-/** A backup can't be brought or read to its end. */
+/** A backup can't be downloaded or read to its end. */
 export class BackupError extends Error {
   override readonly name = "BackupError";
   readonly fault: Fault;
@@ -87,8 +91,8 @@ function fieldsOf(part: Part): readonly unknown[] {
 }
 
 /**
- * The parts of a whole backup. One that goes on from another has only the rows `after` that one; null: any. Throws `BackupError` as
- * soon as it is no such thing.
+ * The parts of a whole backup. A backup that continues another has only the rows `after` that index; null allows any start.
+ * Throws `BackupError` at the first fault.
  */
 export async function* partsOf(
   chunks: AsyncIterable<Uint8Array>,
@@ -110,7 +114,7 @@ export async function* partsOf(
 
 const disordered = (): BackupError => new BackupError("damaged", "Its parts are not in their order.");
 
-/** The problem if its first rows, or its end, don't follow this index. */
+/** The error if the first rows of a backup, or its end, don't follow the index `after`. */
 function misplaced(first: Part, after: Index | null): BackupError {
   const from = first.kind === "rows" ? ` that ends at the index ${first.after}` : "";
   return new BackupError(
@@ -134,7 +138,7 @@ function isNext(part: Part, reached: Index | null): boolean {
   }
 }
 
-/** Only the first part is a head. Throws `BackupError`. */
+/** Decodes a part. Only the first part is a head. Throws `BackupError`. */
 export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   try {
     const [kind, ...fields] = unpack(payload);
@@ -219,7 +223,7 @@ function toLogRow({ index, data }: Entry): LogRow {
 /** The payload's length and a checksum, 4 bytes each, big-endian. */
 const headBytes = 8;
 
-/** More than any part has, so that a damaged length is not waited for. */
+/** The largest payload, bytes. It exceeds any part, and keeps a reader from waiting for a damaged length. */
 const payloadBytesMax = 8 * 1_048_576;
 
 /** CRC-32C over the length and the payload. */
@@ -227,7 +231,7 @@ function checksumOf(length: Uint8Array, payload: Uint8Array): number {
   return crc32c.buf(payload, crc32c.buf(length)) >>> 0;
 }
 
-/** A payload with what `framesOf` checks it by. */
+/** Frames a payload with its length and checksum. */
 export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(headBytes + payload.length);
   const head = new DataView(bytes.buffer);
@@ -240,7 +244,7 @@ export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
 /** The payloads of frames, however they were cut into chunks. Throws `BackupError`. */
 export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const pieces = new Pieces();
-  /** Of the frame whose payload is still to come. */
+  /** The head of the frame whose payload is still to come. */
   let head: Uint8Array | null = null;
   for await (const chunk of chunks) {
     pieces.push(chunk);

@@ -20,17 +20,17 @@ export interface ReplayOptions {
   /** As in `Restored`. */
   readonly from: string;
   readonly until: Moment;
-  /** Whether logs lose their retention and their time to live, by which old records would go at once. */
+  /** Whether logs lose their retention and their time to live, which would remove old records at once. */
   readonly keepsAll: boolean;
-  /** Where logs end that an earlier run has begun, by name. */
+  /** The tails of the logs that an earlier run has begun, by name. */
   readonly tails: ReadonlyMap<string, number>;
 }
 
 /**
- * The steps that bring logs back from a backup. Each log gets its records in order, and a fork begins once its source has those that it
- * shares. Archived records can come after newer ones. So a row that comes too early is left out, and the backup is read again. All
- * logs are finished at the end, because a source may then lose records that its forks need.
- * @param read begins to read the backup
+ * The steps that restore logs from a backup. `read` begins to read the backup. Each log gets its records in order, and a fork
+ * begins once its source has the shared ones. Archived records can come after newer ones. So a row that comes too early is
+ * left out, and the backup is read again. All logs are finished at the end, because a source may then lose records that its
+ * forks need.
  */
 export async function* stepsOf(
   read: () => AsyncIterable<Part>,
@@ -53,7 +53,7 @@ class Replay {
   readonly #options: ReplayOptions;
   /** The logs that have begun, with their ends. */
   readonly #tails = new Map<LogId, Seq>();
-  /** Batches that have found their place. */
+  /** How many batches have found their place. */
   taken = 0;
   /** Where the first row begins that this reading has left out, by log. */
   readonly #leftOut = new Map<LogId, Seq>();
@@ -81,7 +81,7 @@ class Replay {
     const { id, timestamp: now } = target.log;
     const end = toSeq(start + count);
     const inArchive = isArchived(target, start, end);
-    // By then the nodes had forgotten it, and it may have begun again.
+    // The nodes had forgotten such a producer at the backup's moment, and it may have begun again.
     const isOld = end <= target.state.earliest && entry.timestamp < now - PRODUCER_MEMORY_MS;
     const isForgotten = source.isInherited || isOld;
     const producer = isForgotten ? null : producerOf(entry);
@@ -103,7 +103,7 @@ class Replay {
     return this.#tails.get(log.id) ?? state.start;
   }
 
-  /** Whether no more records of a log come that belong before this place. Then its next ones can follow, or a fork can begin. */
+  /** Whether all records of a log before `to` have come. Then its next records can follow, or a fork can begin. */
   #mayReach(target: Target, to: Seq): boolean {
     const { log, state } = target;
     const tail = this.#tailOf(target);
@@ -126,12 +126,12 @@ class Replay {
   *finish(target: Target): Generator<RestoreCommand> {
     const { log, state } = target;
     const { tail, timestamp, deleted, isCut } = log;
-    // It was being restored itself when it was backed up, and has only a part of its records.
+    // This log was being restored when it was backed up, so it has only a part of its records.
     if (isIncomplete(log) && !deleted) return;
     for (const [consumer, position] of log.consumers)
       yield this.#step(target, { kind: "consumer", consumer, position: toSeq(Math.min(position, tail)) });
     const { retention, ttlSeconds, expiresAt } = this.#options.keepsAll ? plainSettings : state;
-    // What happened later has not happened.
+    // What happened after the moment does not count.
     const { closed, closedBy, writerSeq } = isCut
       ? { closed: false, closedBy: null, writerSeq: null }
       : state;
@@ -143,7 +143,7 @@ class Replay {
     yield this.#step(target, { kind: "finish", ...last });
   }
 
-  /** `firstAt`: the time of its first batch. A copy of a fork has records that are older than the fork. */
+  /** Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than the fork. */
   *#begin(target: Target, firstAt: number): Generator<RestoreCommand> {
     const { id } = target.log;
     if (this.#tails.has(id)) return;

@@ -2,18 +2,18 @@ import type { Raft } from "../raft/raft.ts";
 import type { Host } from "./host.ts";
 
 /**
- * A node that was woken sets no alarm at first. Mostly it sleeps again after a moment, and an alarm costs a write, and a
- * request when it rings in vain. Meanwhile a timer is enough. If it is lost with the memory, the next event at the node
- * sets the alarm, as in a cluster that sleeps while its leader is dead.
+ * Delays the alarm of a node that has just woken. Most nodes sleep again after a moment. An alarm costs a write, and a
+ * request when it rings, so a timer does its work at first. If the timer is lost with the memory, the next event sets the
+ * alarm, as in a cluster whose leader dies while it is asleep.
  */
 export class BriefWake {
   readonly #raft: Raft;
   readonly #host: Host;
   readonly #ms: number;
-  /** The node is still awake after `ms`. */
+  /** Called if the node is still awake after `ms`. */
   readonly #over: () => void;
   #wasAsleep: boolean;
-  /** Null: no such time is under way. */
+  /** Cancels the timer. Null: no timer runs. */
   #cancel: (() => void) | null = null;
 
   constructor(raft: Raft, host: Host, ms: number, over: () => void) {
@@ -24,7 +24,7 @@ export class BriefWake {
     this.#wasAsleep = raft.state.sleep !== null;
   }
 
-  /** Whether the node needs no alarm yet. To be called after each group. */
+  /** Whether the node needs no alarm yet. Call it after each cycle. */
   review(): boolean {
     const isAsleep = this.#raft.state.sleep !== null;
     if (isAsleep) this.#end();

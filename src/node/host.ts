@@ -12,7 +12,7 @@ import type { Answer, Request } from "../transport/protocol.ts";
  */
 export interface Host {
   readonly storage: Storage;
-  /** Null: the storage never ends before the size that the node was told. */
+  /** Space to drop when the platform's storage is full. Null: the storage always reaches its configured size. */
   readonly ballast: Ballast | null;
   /** Null: there is no archive. */
   readonly archive: ObjectStore | null;
@@ -22,9 +22,7 @@ export interface Host {
   random(): number;
   /** Sends messages to a peer. Its answers arrive by `Node.receive`, a failure by `Node.unreachable`. */
   send(to: NodeId, messages: readonly Message[]): void;
-  /**
-   * Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer in time.
-   */
+  /** Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer in time. */
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /**
    * Tells the deliverer of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is
@@ -42,11 +40,11 @@ export interface Host {
 }
 
 /**
- * Where volumes are kept: objects outside the cluster, which never change once they are written. Each call returns at once, and calls
- * back once, in bounded time. A call that failed may still take effect, also much later.
+ * Where volumes are kept: objects outside the cluster, which never change once they are written. Each call returns at once,
+ * and calls back once, in bounded time. A call that failed may still take effect, also much later.
  */
 export interface ObjectStore {
-  /** Writes an object, unless there is one of this name. Whether it is there now only `get` can tell. */
+  /** Writes an object, unless one has this name. Only `get` can tell whether the write succeeded. */
   put(name: string, bytes: Uint8Array, done: () => void): void;
   /** A range of an object; null: it can't be read now, or there is no such object. */
   get(name: string, offset: number, length: number, done: (bytes: Uint8Array | null) => void): void;

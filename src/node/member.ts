@@ -37,7 +37,7 @@ import { serveJoining } from "./requests/serve-command.ts";
 import { withConsistency } from "./requests/serve-query.ts";
 import { Readers, Settlement, type Ticket, Waiting } from "./requests/waiting.ts";
 
-/** Between two removals of dead rows, if nothing else happens: this part of the time between two heartbeats. */
+/** The pause between two removals of dead rows if nothing else happens, as a share of the heartbeat interval. */
 const removalPause = 1 / 50;
 
 /** How many tenants a node reports. Each one adds series to the metrics. */
@@ -47,9 +47,9 @@ const tenantsMax = 20;
 type Input = () => void;
 
 /**
- * The drive loop of a member of a cluster: it feeds consensus, does the writes that consensus asks for, then sends its
- * messages and answers waiting requests. All that arrives while a write is under way is one group: one transaction, and
- * one round of messages.
+ * The drive loop of a node that takes part in a cluster. It feeds consensus, does the writes that consensus asks for, then
+ * sends its messages and answers waiting requests. All inputs that arrive during a write form one cycle, which has one
+ * transaction and one round of messages.
  */
 export class Member {
   readonly raft: Raft;
@@ -69,19 +69,22 @@ export class Member {
   readonly #storageLimit: StorageLimit;
   readonly #compaction: Compaction;
   readonly #sweeper: Sweeper;
-  /** What works on the archive; nothing if there is none. */
+  /** The workers on the archive. Empty if there is no archive. */
   readonly #archiving: readonly [Archiver, Reclaimer] | readonly [];
   readonly #scrubber: Scrubber;
   readonly #notifier: Notifier;
   readonly #briefWake: BriefWake;
   #inputs: Input[] = [];
-  /** The output of the group at hand. */
+  /** The output of the current cycle. */
   #outbox = new Outbox();
-  /** What the current group has written: something before its messages leave, only entries behind them, or nothing, but it removed rows. */
+  /**
+   * What the current cycle has written. `before`: something that precedes its messages. `behind`: only entries, which follow
+   * them. `removed`: nothing, but it removed rows.
+   */
   #wrote: "before" | "behind" | "removed" | null = null;
   /** Writes that are not durable yet. */
   #syncs = 0;
-  /** A timer runs until the next removal of dead rows. */
+  /** Whether a timer waits for the next removal of dead rows. */
   #isRemoving = false;
   readonly #removalPauseMs: number;
 
@@ -150,7 +153,7 @@ export class Member {
     return this.#clock.now();
   }
 
-  /** The work under way: all zero in a node at rest. */
+  /** The work under way. */
   get load(): LoadStatus {
     const { requests, readers, bytes: queuedBytes } = this.#load;
     const { role } = this.raft.state;
@@ -158,7 +161,7 @@ export class Member {
     return { requests, readers: Math.max(readers, this.#waiting.unconfirmed), queuedBytes, uncommittedBytes };
   }
 
-  /** What it has counted since it started. */
+  /** What the node has counted since it started. */
   get measures(): MemberMeasures {
     const { state } = this.raft;
     return {
@@ -198,11 +201,11 @@ export class Member {
     this.#enter(() => this.raft.unreachable(peer));
   }
 
-  /** Returns what gives the request up: its caller is gone. */
+  /** Serves a request. Returns a function that gives it up if its caller is gone. */
   request(asked: Request, timeoutMs: number, mayHandOn: boolean, give: (answer: Answer) => void): () => void {
     const request = withConsistency(asked, this.raft.state.commitIndex);
     const measured = this.counters.arrived(request, give);
-    // A removed node can't serve reads. It can only go on alone.
+    // A removed node can't serve reads. It can only continue alone.
     const isOut = this.replica.isOut && request.kind !== "recover";
     const refusal = isOut ? "not-leader" : this.#load.refusal(request, this.#waiting.unconfirmed);
     if (refusal !== null) {
@@ -244,7 +247,10 @@ export class Member {
     }
   }
 
-  /** Does not wait for the disk: a leader must notice that it hears from no peer, and the alarm must be set again. */
+  /**
+   * Runs a cycle at once, even during a write: a leader must notice that it hears from no peer, and the alarm must be set
+   * again.
+   */
   alarm(): void {
     this.counters.alarms += 1;
     this.#inputs.push(() => {
@@ -282,7 +288,7 @@ export class Member {
     return [new Archiver(parts, archive, notes), new Reclaimer(parts, archive, notes)];
   }
 
-  /** What a node does now and then, and a leader once more before its cluster sleeps. */
+  /** Does the chores: at each alarm, and at a leader once more before its cluster sleeps. */
   #doChores(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
@@ -293,7 +299,7 @@ export class Member {
     this.#take(null);
   }
 
-  /** No request waits for it. */
+  /** Proposes an entry of a chore. No request waits for it. */
   #proposeOwn(entry: LogEntry): boolean {
     const isTaken = typeof this.raft.propose(encodeLogEntry(entry), formatOf(entry)) !== "string";
     if (isTaken && "name" in entry) this.#parts.quotas.proposed(entry.name, entry);
@@ -321,7 +327,7 @@ export class Member {
     if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
   }
 
-  /** Runs all inputs at hand as one group. */
+  /** Runs all waiting inputs as one cycle. */
   #runCycle(): void {
     const inputs = this.#inputs;
     this.#inputs = [];
@@ -337,8 +343,9 @@ export class Member {
       this.#storage.assertCurrent();
       throw error;
     }
-    // A newer instance of this object may have voted in a later term. Then this one must neither confirm reads nor answer
-    // peers, nor tell of commits. A write finds it out too, and soon enough behind messages that only bring entries.
+    // A newer instance of this object may have voted in a later term. Then this one must not confirm reads, answer peers, or
+    // tell of commits. A write detects that too. For messages that only bring entries, a write just after them is soon
+    // enough.
     const isNews = this.#wrote === null || this.raft.state.commitIndex > commitIndex;
     const isProved = this.#wrote === "before" || this.#wrote === "removed";
     if (isNews && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();
@@ -370,8 +377,8 @@ export class Member {
   }
 
   /**
-   * Only after the messages are made, because they may need entries that are compacted now. A follower does it too as it falls
-   * asleep, and may remove rows in its sleep: nobody hears of that.
+   * Compacts the log. This comes after the messages are made, because they may need the compacted entries. A follower also
+   * compacts as it falls asleep, and may remove rows while it is asleep: no other node notices that.
    */
   #compact(staysAsleep: boolean): void {
     if (!staysAsleep) this.#compaction.advance();
@@ -384,7 +391,7 @@ export class Member {
     if (!this.#compaction.isClean) this.#removeMoreSoon();
   }
 
-  /** Space comes back although nothing else happens here. If the timer is lost, the next event goes on. */
+  /** Frees space even if nothing else happens. If the timer is lost, the next event continues the removal. */
   #removeMoreSoon(): void {
     if (this.#isRemoving) return;
     this.#isRemoving = true;
@@ -394,7 +401,10 @@ export class Member {
     });
   }
 
-  /** Writes at once, so that the next input is decided on this one, or just after the messages. */
+  /**
+   * Takes the output of consensus, and writes it. The next input sees the write at once, even if it is stored after the
+   * messages.
+   */
   #take(reply: MessageReply | null): void {
     const { persist, afterPersist } = this.raft.ready();
     if (persist !== null) {
@@ -413,7 +423,7 @@ export class Member {
     this.#outbox.add(afterPersist, reply);
   }
 
-  /** A leader that falls asleep may lose its memory before it wakes. */
+  /** Adds the notes to the write of a leader that falls asleep, because it may lose its memory before it wakes. */
   #withNotes(persist: Persist): Write {
     const { role, sleep } = this.raft.state;
     if (role.name !== "leader" || sleep === null || persist.sleep === null) return persist;

@@ -22,10 +22,10 @@ import type { NodeOptions } from "./options.ts";
 import type { Replica } from "./reading/replica.ts";
 
 /**
- * One node, a member of a cluster or of none yet. Synchronous throughout; `Host` is the world around it.
+ * One node, which may not belong to a cluster yet. It is synchronous throughout; `Host` is the world around it.
  *
- * After an exception from any method, or from a callback that it gave to the host, memory and disk may differ: the
- * host must drop this object, and make a new one from storage.
+ * After an exception from any method, or from a callback that the host was given, memory and disk may differ. The host must
+ * then drop this object, and make a new one from storage.
  */
 export class Node {
   readonly #host: Host;
@@ -65,7 +65,7 @@ export class Node {
     return { members, configurationIndex, recoveryTerm };
   }
 
-  /** Becomes a member, silent until `start`. Idempotent. False if it has another identity already. */
+  /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another identity already. */
   prepare(identity: Identity): boolean {
     if (this.#boot !== null) return isSameIdentity(this.#boot.identity, identity);
     this.#host.storage.prepare(identity);
@@ -73,7 +73,7 @@ export class Node {
     return true;
   }
 
-  /** Takes part from now on. Idempotent. False if it was never prepared. */
+  /** Lets the node take part from now on. Idempotent. False: it was never prepared. */
   start(): boolean {
     if (this.#boot === null) return false;
     if (this.#member !== null) return true;
@@ -100,8 +100,8 @@ export class Node {
   }
 
   /**
-   * `mayHandOn`: it may go to the leader, if this node does not lead. `answer` is called exactly once. Returns what gives the
-   * request up, because its caller is gone.
+   * Serves a request, and calls `answer` exactly once. `mayHandOn`: the request may go to the leader, if this node does not
+   * lead. Returns a function that gives the request up if its caller is gone.
    */
   request(
     request: Request,
@@ -119,7 +119,7 @@ export class Node {
     return this.#member?.replica ?? null;
   }
 
-  /** To be called whenever tails may have come to this node, or gone: these readers wait for commits, too. */
+  /** Call this whenever tails may have come or gone: they wait for commits, as readers do. */
   followed(hasTails: boolean): void {
     this.#member?.readers.followed(hasTails);
   }
@@ -134,7 +134,7 @@ export class Node {
     this.#member?.alarm();
   }
 
-  /** What it has counted; null while it takes no part in a cluster. */
+  /** What the node has counted; null while it takes no part in a cluster. */
   get measures(): MemberMeasures | null {
     return this.#member?.measures ?? null;
   }
@@ -145,7 +145,7 @@ export class Node {
   }
 }
 
-/** The status of a node. A prepared node, which is no member yet, shows its storage. */
+/** The status of a node. A node that is only prepared shows what it has stored. */
 function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   if (member === null) return silentStatus(boot, clock);
   const { identity, phase } = boot;

@@ -20,7 +20,7 @@ export interface NodeVars {
   readonly ARCHIVE_VOLUME_BYTES: string;
 }
 
-/** For variables that are not set. wrangler.toml has the same values, and explains them. */
+/** The defaults of the variables. wrangler.toml has the same values, and explains them. */
 const defaults: NodeVars = {
   ELECTION_TIMEOUT_MS,
   HEARTBEAT_MS: "500",
@@ -43,28 +43,28 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly writers: WriterOptions;
   /** Requests that a tenant may have under way in one node, if it is alone: see `Shares`. */
   readonly requestsMax: number;
-  /** Reads among these requests. */
+  /** The most reads among these requests. */
   readonly readersMax: number;
   /** The part of a node's time that a tenant gets beside others: see `Pace`. */
   readonly tenantShare: number;
-  /** Committed entries that are kept for slow followers; at most twice as many. */
+  /** How many committed entries are kept for slow followers. The tail grows to twice that before it is cut. */
   readonly tailEntries: number;
-  /** Bytes of such entries; at most twice as many. */
+  /** The same bound in bytes. */
   readonly tailBytes: number;
-  /** Dead rows that one group of inputs judges or removes, at most. */
+  /** The most dead rows that one cycle judges or removes. */
   readonly deadRowsMax: number;
   /** How large the storage of a node can get, with a reserve that records don't use. */
   readonly storageBytesMax: number;
   readonly archive: ArchiveOptions;
 }
 
-/** A node that was just made takes some 100 kB. */
+/** A new node takes about 100 kB. */
 const storageBytesMin = 1_000_000;
 
 /** Leadership moves to a member that carries this many windows. After a move it stays for twice as many. */
 const writersWindows = 6;
 
-/** Throws if a variable is invalid: a node must not guess its timing. */
+/** Reads the options from variables. Throws if one is invalid: a node must not guess its timing. */
 export function optionsFrom(given: Partial<NodeVars>): NodeOptions {
   const vars = { ...defaults, ...given };
   const electionTimeoutMs = milliseconds("ELECTION_TIMEOUT_MS", vars.ELECTION_TIMEOUT_MS);

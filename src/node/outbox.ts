@@ -19,13 +19,13 @@ const questions: ReadonlySet<Message["type"]> = new Set([
   "TimeoutNow",
 ]);
 
-/** The output of one group of inputs, kept until all of them have run. */
+/** The output of one cycle, kept until all of its inputs have run. */
 export class Outbox {
   readonly #byPeer = new Map<NodeId, Message[]>();
   readonly #replies: MessageReply[] = [];
   readonly reads: AfterPersist["reads"][number][] = [];
 
-  /** Whether nobody learns anything from this group. */
+  /** Whether nobody learns anything from this cycle. */
   get isEmpty(): boolean {
     const isSilent = this.#replies.every(({ messages }) => messages.length === 0);
     return isSilent && this.#byPeer.size === 0 && this.reads.length === 0;
@@ -35,7 +35,7 @@ export class Outbox {
     this.#replies.push(reply);
   }
 
-  /** An answer to the peer whose call is at hand goes back with that call. All else is sent separately. */
+  /** Adds output. An answer to the calling peer goes back with its call. All other messages are sent separately. */
   add({ messages, reads }: AfterPersist, reply: MessageReply | null): void {
     this.reads.push(...reads);
     for (const message of messages) {

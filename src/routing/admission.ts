@@ -13,7 +13,7 @@ const waitMsMax = 5_000;
 /** How long a refusal is held back, ms. So a client that ignores `Retry-After` still can't ask in a tight loop. */
 const refusalMs = 1_000;
 
-/** The most that is read of any body, bytes. */
+/** The most bytes that are read of any body. */
 const bodyBytesMax = 16_777_216;
 
 /**
@@ -72,8 +72,8 @@ export class Admission {
 /** The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are 24 MiB of JSON. */
 export const HELD_BYTES_MAX = 32 * 1_048_576;
 
-/** A place expires when it has made no progress for this time, ms. No body takes longer. */
-const idleMsMax = BODY_TIMEOUT_MS;
+/** How long a place may make no progress before it expires, ms. No body takes longer. */
+const stallMsMax = BODY_TIMEOUT_MS;
 
 interface Holding {
   readonly tenant: string;
@@ -84,8 +84,9 @@ interface Holding {
 }
 
 /**
- * Shares the memory of one isolate between tenants: bodies that have not arrived whole, and answers that are not read yet.
- * A request whose client hangs up may run no more code, not even a timer. So a request that finds no room closes the expired places.
+ * Shares the memory of one isolate between tenants: bodies that have not arrived whole, and answers that are not read yet. A
+ * request whose client hangs up may run no more code, not even a timer. So a request that finds no room closes the expired
+ * places.
  */
 class HeldBytes {
   readonly #shares = new Shares(HELD_BYTES_MAX);
@@ -105,8 +106,8 @@ class HeldBytes {
 
   #hold(holding: Holding, bytes: number): boolean {
     if (holding.isClosed) return false;
-    holding.expiresAt = this.#clock.now() + idleMsMax;
-    // A larger answer would never be served.
+    holding.expiresAt = this.#clock.now() + stallMsMax;
+    // A larger answer counts as the limit, or it would never be served.
     const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
     if (counted > holding.bytes && !this.#findRoom(holding.tenant, counted - holding.bytes)) return false;
     this.#resize(holding, counted);

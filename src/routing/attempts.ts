@@ -6,7 +6,7 @@ import type { Call, World } from "./world.ts";
 
 const backoffMsMin = 10;
 const backoffMsMax = 250;
-/** A hanging node costs at most half of the remaining time, but no attempt gets less than this, ms. */
+/** The shortest time limit of an attempt, ms. Above that, a hanging node costs at most half of the remaining time. */
 const attemptMsMin = 500;
 
 /** The problem if it is not known whether a request happened. */
@@ -19,7 +19,7 @@ export function outcomeUnknown(cause?: unknown): Problem {
 export const clusterDeleted = (cluster: string): Problem =>
   new Problem("cluster-deleted", `The cluster ${cluster} is deleted.`);
 
-/** The same problem, which also names the limit of the account that caused it, if one did. */
+/** Adds to a problem the limit of the account that caused it, if there is one. */
 export function withLimit(problem: Problem, limit: AccountLimit | undefined): Problem {
   if (limit === undefined) return problem;
   const { kind, message, options } = problem;
@@ -93,7 +93,7 @@ export class Attempts {
   #last: FailureReason = "not-leader";
   #mayHaveHappened = false;
   #limit: AccountLimit | undefined;
-  /** Answers in a row that the cluster is deleted. */
+  /** How many answers in a row said that the cluster is deleted. */
   #deleted = 0;
   #hasBootstrapped = false;
 
@@ -112,8 +112,8 @@ export class Attempts {
   }
 
   /**
-   * Whether the answer is only about the last attempt: the epoch of a producer is looked at before its batches are, and what overtook
-   * a command may have come after its first attempt.
+   * Whether a refusal leaves open if an earlier attempt happened. A producer's epoch is checked before its batches, and
+   * whatever overtook a command may have come after its first attempt.
    */
   isInconclusive(answer: Answer): boolean {
     if (!this.#mayHaveHappened || answer.kind !== "outcome" || answer.outcome.kind !== "refused")
@@ -130,12 +130,12 @@ export class Attempts {
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
-  /** Whether each of so many members has said so. One may not know yet that the cluster was taken back. */
+  /** Whether all members said that the cluster is deleted. A single one may not know yet that the deletion was undone. */
   isDeleted(members: number): boolean {
     return this.#deleted >= members;
   }
 
-  /** The nodes belong to no cluster yet. True once: setting them up takes the place of the next pause. */
+  /** Whether to set up the nodes instead of the next pause. True only once, when they belong to no cluster yet. */
   takeBootstrap(): boolean {
     if (this.#last !== "no-such-cluster" || this.#hasBootstrapped) return false;
     this.#hasBootstrapped = true;

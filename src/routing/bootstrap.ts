@@ -20,9 +20,9 @@ import type { Nodes } from "./world.ts";
 
 /**
  * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is
- * prepared first, so that of two callers with different regions one fails. Idempotent: after a failure the same call
- * continues where this one stopped. Returns whether anything was new. Throws the problems `cluster-exists`, `node-lost`
- * and `bootstrap-incomplete`.
+ * prepared first, so if two callers name different regions, one fails. Idempotent: after a failure the same call continues
+ * where this one stopped. Returns whether anything was new. Throws the problems `cluster-exists`, `node-lost` and
+ * `bootstrap-incomplete`.
  */
 export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<boolean> {
   const incomplete = `Not all nodes of the cluster ${cluster.name} could be reached. Send the same request again.`;
@@ -52,7 +52,7 @@ async function setUp(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise
   if (error !== undefined) throw error;
   assertSameRegions(cluster, seen.statuses);
   await assertNoneLost(nodes, cluster, present, seen);
-  // Members change only after the bootstrap. Then its first members may be gone for good.
+  // Members change only after the bootstrap, so it is over then. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => isStarted(seen, id));
   if (isOver) return false;
   const [first, ...others] = cluster.members;
@@ -73,9 +73,9 @@ function assertSameRegions(cluster: Cluster, statuses: readonly Status[]): void 
 }
 
 /**
- * Once a node has started, all were prepared. So a node that knows nothing has lost its votes. Such nodes are asked
- * again, because another caller may have set them up while the first answers were under way. Removed nodes may lose
- * anything.
+ * Throws the problem `node-lost` if a member has lost its storage. Once a node has started, all were prepared, so a node that
+ * knows nothing has lost its votes. Such a node is asked again, because another caller may have set it up meanwhile. Removed
+ * nodes may lose anything.
  */
 async function assertNoneLost(
   nodes: Nodes,
@@ -109,8 +109,9 @@ export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<
 const signTimeoutMs = 1_000;
 
 /**
- * A Worker that starts knows only the first nodes of a cluster, and they tell it the present members. If they all have lost their
- * storage, it would take the cluster for a new one. So those that are no members any more are set up again, silent, to show the way.
+ * Leaves signs that lead to the present members. A new Worker knows only the first nodes of a cluster, and asks them. If all
+ * of them had lost their storage, it would take the cluster for a new one. So first nodes that were removed and have lost
+ * their storage are set up again. They stay silent, and only name the members.
  */
 export async function leaveSigns(
   nodes: Nodes,
@@ -147,10 +148,7 @@ export interface Survey {
   readonly statuses: readonly Status[];
   /** The leader in the newest term, if a node reports that. */
   readonly leader: Status | null;
-  /**
-   * The configuration in force at the leader; without a leader, the newest that a node reports; null if no node reports
-   * any.
-   */
+  /** The configuration in force at the leader; without a leader, the newest that a node reports; null if no node reports any. */
   readonly configuration: Configuration | null;
   readonly configurationIndex: Index;
 }
@@ -177,7 +175,7 @@ export async function survey(
   return { found, errors, limit, statuses, ...conclusion(statuses) };
 }
 
-/** The members, learners included; those of the bootstrap if no node reports any. */
+/** The members, learners included. If no node reports any, the members of the bootstrap. */
 export function membersFound({ configuration }: Survey, { name, members }: Cluster): readonly NodeAddress[] {
   return configuration === null ? members : addressesOf(name, configuration);
 }

@@ -30,12 +30,12 @@ export function isClusterSize(size: number): boolean {
 const regionsByDefault = "wnam,enam,weur";
 
 /**
- * Regions of `main` in code. They belong to the whole Worker: its objects must know them too, and run the same code when
- * they start.
+ * The regions of `main`, if code sets them. They hold for the whole Worker: its objects need them too, and run the same code
+ * when they start.
  */
 let regionsInCode: readonly string[] | null = null;
 
-/** Wins over the variable. */
+/** Sets the regions of `main`. They win over the variable. */
 export function setMainRegions(regions: readonly string[]): void {
   regionsInCode = regions;
 }

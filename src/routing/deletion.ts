@@ -8,13 +8,13 @@ import { clusterNotFound, type Listed } from "./directory.ts";
 import type { Api } from "./visit.ts";
 import type { Call } from "./world.ts";
 
-/** A week, ms. */
+/** The default of `ERASE_AFTER_MS`: a week. */
 const eraseAfterMs = "604800000";
 
 /**
- * Deletes a cluster: its nodes serve nothing more, and erase all that they hold once `ERASE_AFTER_MS` is over. Idempotent: after a
- * failure the same call continues where this one stopped. Throws the problems `cluster-needed`, `cluster-not-found` and
- * `deletion-incomplete`.
+ * Deletes a cluster: its nodes serve nothing more, and erase all that they hold once `ERASE_AFTER_MS` is over. Idempotent:
+ * after a failure the same call continues where this one stopped. Throws the problems `cluster-needed`, `cluster-not-found`
+ * and `deletion-incomplete`.
  */
 export async function deleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
@@ -29,8 +29,8 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
 }
 
 /**
- * Takes a deleted cluster back, with all that it holds. Idempotent. Throws the problems `cluster-needed`, `cluster-not-found`,
- * `deletion-incomplete`, and `cluster-deleted` if its nodes erase it already.
+ * Undoes the deletion of a cluster, with all of its data. Idempotent. Throws the problems `cluster-needed`,
+ * `cluster-not-found`, `deletion-incomplete`, and `cluster-deleted` if its nodes erase it already.
  */
 export async function undeleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
@@ -42,15 +42,15 @@ export async function undeleteCluster(api: Api, call: Call, name: string): Promi
   return now;
 }
 
-/** Writes it into the catalogue, and tells all. If this is cut off in between, the deliverer goes on. */
+/** Writes a change into the catalogue, and tells all nodes. If this is interrupted in between, the deliverer finishes it. */
 async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
   await inTime(api, call, settleLater(call.env.DELIVERERS, listed.cluster));
   return tellAll(api, call, await api.directory.put(call, listed));
 }
 
 /**
- * What the catalogue says of a cluster, for a node that has heard otherwise, or whose time to erase has come: then that is decided here,
- * for all nodes and for good.
+ * What the catalogue says of a cluster, for a node that has heard otherwise or is due to erase it. In the second case this
+ * call decides the erasure, permanently and for all nodes.
  */
 export async function truthOf({ directory, world }: Api, call: Call, name: string): Promise<Deletion | null> {
   const listed = await directory.find(call, name);
@@ -71,7 +71,7 @@ async function listedAs({ directory }: Api, call: Call, name: string): Promise<L
 }
 
 function afterMs({ env }: Call): number {
-  // Other variables, too, may be left empty.
+  // An empty variable counts as not set, as other variables do.
   const text = env.ERASE_AFTER_MS?.trim() || eraseAfterMs;
   const after = Number(text);
   if (Number.isSafeInteger(after) && after >= 0) return after;
@@ -94,12 +94,12 @@ async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
     if (eraseAt === null) await new NewsLink(deliverers, cluster.name).tell(null);
     else await forgetSubscriptions(deliverers, cluster);
   };
-  // A cluster that was never deleted has no nodes that could think so.
+  // If a cluster was never deleted, none of its nodes can think so.
   if (nodes > 0) await inTime(api, call, tell());
   return listed;
 }
 
-/** Tells all nodes that there ever were. Throws `TransportError`. */
+/** Tells all nodes that the cluster ever had. Throws `TransportError`. */
 async function tellNodes({ nodes }: Call, listed: Listed): Promise<void> {
   const { name: cluster, regions } = listed.cluster;
   const ids = Array.from({ length: listed.nodes }, (_, at) => at + 1);
@@ -108,8 +108,8 @@ async function tellNodes({ nodes }: Call, listed: Listed): Promise<void> {
 }
 
 /**
- * Completes a deletion, or its end, that may have been cut off. Returns whether the cluster is deleted. Throws `TransportError` and the
- * problems of `Router`.
+ * Completes a deletion, or its undoing, that may have been interrupted. Returns whether the cluster is deleted. Throws
+ * `TransportError` and the problems of `Router`.
  */
 export async function settle({ directory }: Api, call: Call, name: string): Promise<boolean> {
   const listed = await directory.find(call, name);

@@ -23,23 +23,23 @@ const decoder = new TextDecoder();
 /** A cluster in the catalogue, as its last entry has it. */
 export interface Listed {
   readonly cluster: Cluster;
-  /** Grows with each entry: 1 or more. */
+  /** The version, which grows with each entry. At least 1. */
   readonly version: number;
   /** When its nodes erase all that they hold, ms since the epoch; null: it is not deleted. */
   readonly eraseAt: number | null;
-  /** Its nodes have begun to erase it, so it can't be taken back. */
+  /** Whether its nodes have begun to erase it. Then the deletion can't be undone. */
   readonly isErased: boolean;
-  /** At its last deletion, its nodes had the numbers from 1 to this, removed ones included; 0: it was never deleted. */
+  /** The highest node number at its last deletion, removed nodes included; 0: it was never deleted. */
   readonly nodes: number;
 }
 
-/** What the catalogue does not have yet. */
+/** The state of a cluster that is not in the catalogue yet. */
 export const unlisted = { version: 0, eraseAt: null, isErased: false, nodes: 0 } as const;
 
 /**
- * The clusters: `main` from the configuration, the others from the log `_clusters` in `main`. An unknown name is
- * refused without touching its objects. So strangers create nothing, and the first use of an object, which fixes its
- * place, always has its region. The name of a deleted cluster is never used again, so that nothing late reaches another one.
+ * The clusters: `main` from the configuration, the others from the log `_clusters` in `main`. An unknown name is refused
+ * without touching its objects. So strangers create nothing, and the first use of an object, which fixes its place, always
+ * has its region. The name of a deleted cluster is never used again, so that no late request reaches another cluster.
  */
 export class Directory {
   readonly #router: Router;
@@ -53,11 +53,11 @@ export class Directory {
     this.#router = router;
   }
 
-  /** Throws the problems `cluster-not-found` and `cluster-deleted`. */
+  /** The cluster with this name. Throws the problems `cluster-not-found` and `cluster-deleted`. */
   async resolve(call: Call, name: string): Promise<Cluster> {
     if (name === MAIN) return mainCluster(call.env);
     const known = this.#known.get(name);
-    // A deleted cluster may have been taken back. If one was deleted, its nodes say so.
+    // A deletion may have been undone, so it is looked up again. If a known cluster was deleted, its nodes say so.
     const listed = known?.eraseAt === null ? known : await this.find(call, name);
     if (listed === null) throw clusterNotFound(name);
     if (listed.eraseAt !== null) throw clusterDeleted(name);
@@ -65,8 +65,8 @@ export class Directory {
   }
 
   /**
-   * As `resolve`, for a request that needs no token. Each look at the catalogue wakes `main`, so there is one a minute at most: a cluster
-   * that is newer may not be found.
+   * As `resolve`, for a request that needs no token. Each look at the catalogue wakes `main`, so there is one a minute at
+   * most: a new cluster may not be found yet.
    */
   async resolveForAnyone(call: Call, name: string, now: number): Promise<Cluster> {
     const isKnown = name === MAIN || this.#known.get(name)?.eraseAt === null;
@@ -82,7 +82,7 @@ export class Directory {
     if (listed !== null && listed.eraseAt !== null) throw clusterDeleted(name);
   }
 
-  /** As the catalogue has it now; null if it never had a cluster with this name. */
+  /** A cluster as the catalogue has it now. Null: it never had this name. */
   async find(call: Call, name: string): Promise<Listed | null> {
     await this.#refresh(call);
     return this.#known.get(name) ?? null;
@@ -94,23 +94,23 @@ export class Directory {
     return [mainCluster(call.env), ...living.map(({ cluster }) => cluster)];
   }
 
-  /** All clusters but `main`, also those that are deleted. */
+  /** All clusters except `main`, including deleted ones. */
   async listed(call: Call): Promise<readonly Listed[]> {
     await this.#refresh(call);
     return [...this.#known.values()];
   }
 
   /**
-   * Writes down how a cluster is now, unless it has changed since the version at hand; 0: it is new. Returns what the catalogue has
-   * then.
+   * Writes the state of a cluster, unless its version differs from `asked.version` (0 for a new cluster). Returns what the
+   * catalogue has afterwards.
    */
   async put(at: Call, asked: Listed): Promise<Listed> {
     const main = mainCluster(at.env);
-    // It may have to create the catalogue first.
+    // This call may have to create the catalogue first.
     const call = { ...at, beganAt: null };
     for (;;) {
       await this.#refresh(call);
-      // Both at once, because other requests may learn more meanwhile.
+      // Read both together, because other requests may learn more meanwhile.
       const [listed, next] = [this.#known.get(asked.cluster.name), this.#next];
       if (listed !== undefined && listed.version !== asked.version) return listed;
       await this.#do(call, main, createCommand(CATALOGUE));
@@ -118,13 +118,13 @@ export class Directory {
     }
   }
 
-  /** If the answer was lost, the catalogue shows what happened. */
+  /** Sends a command. If its answer is lost, the next read of the catalogue shows what happened. */
   async #do(call: Call, main: Cluster, command: Command): Promise<void> {
     try {
       await this.#router.command(call, main, command);
     } catch (error) {
       if (!(error instanceof Problem && error.kind === "outcome-unknown")) throw error;
-      // The catalogue may still be readable then, and the write would be tried without end.
+      // The catalogue may still be readable then, and the write would be retried endlessly.
       if (error.options.members?.account_limit !== undefined) throw error;
     }
   }
@@ -157,12 +157,12 @@ export class Directory {
 export const clusterNotFound = (name: string): Problem =>
   new Problem("cluster-not-found", `There is no cluster ${name}.`);
 
-/** A record of the catalogue, as JSON. That of a new cluster has only its name and its regions. */
+/** A record of the catalogue, as JSON. The record of a new cluster has only its name and its regions. */
 interface Entry
   extends Pick<Cluster, "name" | "regions">,
     Partial<Pick<Listed, "eraseAt" | "isErased" | "nodes">> {}
 
-/** The expected sequence number prevents that two requests change the catalogue at once. */
+/** The append for a change. Its expected sequence number keeps two requests from changing the catalogue at once. */
 function appendOf({ cluster, version: _, ...deletion }: Listed, expectedSeq: number): Command {
   const { name, regions } = cluster;
   const entry: Entry = deletion.nodes === 0 ? { name, regions } : { name, regions, ...deletion };

@@ -46,7 +46,7 @@ export const isolate: World = {
 /** How long a command or a query of an object may take, ms. */
 const requestTimeoutMs = 10_000;
 
-/** For an object that asks clusters itself. `begin` begins a call. */
+/** The API for an object that asks clusters itself. `begin` starts a call. */
 export function ownCalls(env: Env): { readonly api: Api; readonly begin: () => Call } {
   const nodes = isolate.nodes(env);
   const begin = (): Call => {

@@ -13,7 +13,7 @@ interface ReadOptions extends Consistency {
   /** The most records of a page. */
   readonly limit: number;
   readonly max_bytes: number;
-  /** No record at or after this one; absent: up to the tail. */
+  /** The end of the range, exclusive. Absent: the tail. */
   readonly until?: number | undefined;
 }
 
@@ -30,13 +30,16 @@ export interface Bell {
   close(): void;
 }
 
-/** Null: there is no bell now. */
+/** Opens a bell. Null: there is none now. */
 type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
 
-/** How long a reader waits in a node for a log that has changed within the same time, ms. It saves busy logs the calls of a bell. */
+/** How long a reader first waits in a node, if the log changed that recently, ms. So a busy log saves the calls of a bell. */
 const briefMs = 1_000;
 
-/** Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a quiet log waits for a bell. */
+/**
+ * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a quiet log waits for
+ * a bell.
+ */
 export class PageReader {
   readonly #c: Context<AppEnv>;
   readonly #api: Api;
@@ -50,7 +53,7 @@ export class PageReader {
   readonly #openBell: OpenBell;
   /** The empty page after the last one, if that reached the tail. */
   #end: FoundPage | null = null;
-  /** Open at `#end`. */
+  /** The bell that is open at `#end`. */
   #bell: Bell | null = null;
 
   constructor(
@@ -71,20 +74,26 @@ export class PageReader {
   }
 
   /**
-   * First reads what is there, and waits only if there is nothing. Then it is known whether more can come, and how long
-   * the log lives. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `beyond-tail`.
+   * Reads a page, and waits only if it is empty. The first read shows whether more can come, and how long the log lives.
+   * Throws the problems `log-not-found`, `log-gone`, `trimmed` and `beyond-tail`.
    */
   page(from: PageStart, waitMs: number): Promise<FoundPage> {
     return this.#read(from, waitMs, null).finally(() => this.close());
   }
 
-  /** A later page. At the tail it only waits, and wakes no cluster. After a wait, `close` must be called in the end. Throws as `page`. */
+  /**
+   * A later page. At the tail it only waits, and wakes no cluster. After a wait, the caller must `close` the reader. Throws
+   * as `page`.
+   */
   async follow(seq: number, waitMs: number): Promise<Page> {
     const known = waitMs > 0 && this.#end?.page.from === seq ? this.#end : null;
     return (await this.#read({ at: "seq", seq }, waitMs, known)).page;
   }
 
-  /** A call that goes to the node of the last page first. A nearer one that failed to serve it may be cut off, and hear no news. */
+  /**
+   * A call that goes to the node of the last page first. A nearer node that failed to serve that page may be cut off, and
+   * hear no news.
+   */
   atSameNode(call: Call): Call {
     return { ...call, preferred: this.#node };
   }
@@ -109,7 +118,7 @@ export class PageReader {
     return second;
   }
 
-  /** Waits for what follows an empty page. That was as fresh as asked for, and the next one is not older. */
+  /** Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older. */
   async #wait(call: Call, empty: FoundPage, waitMs: number): Promise<FoundPage> {
     const { world } = this.#api;
     const { from: seq, timestamp } = empty.page;
@@ -133,7 +142,7 @@ export class PageReader {
     return { api: this.#api, call: this.atSameNode(call), cluster: this.#cluster };
   }
 
-  /** The wait ends within the time that `call` leaves for it, however often nodes are asked. */
+  /** Asks for a page. The wait ends within the time that `call` leaves for it, however many nodes are asked. */
   async #ask(
     call: Call,
     from: PageStart,

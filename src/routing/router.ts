@@ -30,7 +30,7 @@ import { distance } from "./regions.ts";
 import { LeaderHints, type Roster, SilentNodes, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
-/** How long a request waits to wake a follower, ms. */
+/** The time limit to wake a follower, ms. */
 const wakeMs = 1_000;
 
 /**
@@ -48,15 +48,15 @@ export class Router {
     this.#roster = roster;
   }
 
-  /** Throws the problems `no-leader`, `busy`, `too-many-requests` and `outcome-unknown`. */
+  /** Sends a command to the leader. Throws the problems `no-leader`, `busy`, `too-many-requests` and `outcome-unknown`. */
   async command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
     const request: CommandRequest<C> = { kind: "command", command };
     return (await this.#toLeader(call, cluster, request, canRepeat(command))).outcome;
   }
 
   /**
-   * Commands that can be repeated, in their order. Those that fail are among the answers. Throws the problems `no-leader`,
-   * `busy` and `too-many-requests`.
+   * Sends commands that can be repeated, in their order. A command that fails has its failure among the answers. Throws the
+   * problems `no-leader`, `busy` and `too-many-requests`.
    */
   async commands<C extends Command>(
     call: Call,
@@ -92,7 +92,10 @@ export class Router {
     return this.#toLeader(call, cluster, { kind: "members", change }, false);
   }
 
-  /** Wakes a follower. If its leader died while the cluster slept, only a follower that is awake finds that out, and starts an election. */
+  /**
+   * Wakes a follower. If its leader died while the cluster slept, only a follower that is awake finds that out, and starts an
+   * election.
+   */
   async wake(call: Call, cluster: Cluster, node: NodeAddress): Promise<void> {
     const timeoutMs = Math.min(wakeMs, call.deadline - this.#world.now());
     if (timeoutMs > 0)
@@ -132,7 +135,7 @@ export class Router {
       }
       if (answer.reason === "no-such-peer" && request.kind === "transfer")
         throw nodeNotFound(cluster.name, request.to);
-      // It was not accepted at all, so this is not a read that timed out.
+      // A command that timed out was never accepted. It must not get the problem of a read that timed out.
       attempts.note(answer.reason === "timeout" ? "not-leader" : answer.reason, answer.limit);
       const next = this.#hints.failed(present, this.#order(call, present), target, answer);
       if (isFinal(answer) || attempts.isDeleted(present.members.length)) throw attempts.problem();
@@ -145,7 +148,10 @@ export class Router {
     }
   }
 
-  /** `build` is called for each attempt. Throws `no-leader`, `timeout`, and the problems of full nodes. */
+  /**
+   * Asks one node after the other. `build` makes the request of each attempt. Throws `no-leader`, `timeout`, and the problems
+   * of full nodes.
+   */
   async query<Q extends Query>(
     call: Call,
     cluster: Cluster,
@@ -166,7 +172,7 @@ export class Router {
       attempts.note(answer.reason === "outcome-unknown" ? "timeout" : answer.reason, answer.limit);
       // Another request may have learned of newer members meanwhile.
       const hasNewMembers = this.#roster.present(cluster) !== present;
-      // Each node is asked once, because an overloaded node must not get more requests, and an archive that is down not either.
+      // Each node is asked only once then: neither an overloaded node nor an archive that is down should get more requests.
       const isHopeless =
         isFinal(answer) || ["archive-unavailable", "cluster-deleted"].includes(answer.reason);
       if (isHopeless && !hasNewMembers && at + 1 >= order.length) throw attempts.problem();
@@ -192,7 +198,7 @@ export class Router {
     }
   }
 
-  /** A request without an answer may have been carried out. Learns newer members from the answer. */
+  /** Asks one node, and learns newer members from its answer. A request without an answer may have happened. */
   async #ask<R extends Request>(
     call: Call,
     cluster: Cluster,
@@ -215,7 +221,7 @@ export class Router {
     }
   }
 
-  /** The member nearest to the client, the first of several; nothing if that is not known. */
+  /** The member nearest to the client; the first one if several are. Empty if the client's place is not known. */
   #nearest({ place }: Call, { members }: Cluster): Pick<CommandRequest, "near"> {
     if (place === null) return {};
     const distances = members.map(({ region }) => distance(region, place));
@@ -224,8 +230,8 @@ export class Router {
   }
 
   /**
-   * The nodes for a long-lived connection, the best first: as for a read, or, if no node is near or preferred, any that does not
-   * lead, which has less to do. Silent nodes come last.
+   * The nodes for a long-lived connection, the best first. The order is the same as for a read. If no node is near or
+   * preferred, followers come first, because they have less to do. Silent nodes come last.
    */
   hosts(call: Call, cluster: Cluster): readonly NodeAddress[] {
     const present = this.#roster.present(cluster);

@@ -7,7 +7,7 @@ import type { Cluster } from "./cluster.ts";
 /** The node to send a command to, and how. */
 export interface Target {
   readonly node: NodeAddress;
-  /** It may hand the command on to the leader that it knows. Otherwise it answers itself, or names the leader. */
+  /** Whether the node may hand the command on to the leader that it knows. Otherwise it answers itself, or names the leader. */
   readonly mayHandOn: boolean;
 }
 
@@ -15,8 +15,8 @@ interface Hint {
   /** The last known leader. */
   readonly leader: number | null;
   /**
-   * A command was lost, maybe together with the leader. The other nodes may still consider that node the leader. They find
-   * out only by a command that they hand on. Once such a command is carried out, they know better.
+   * Whether a command was lost, maybe with the leader. The other nodes may still take that node for the leader. They learn
+   * better only from a command that they hand on.
    */
   readonly isDoubtful: boolean;
 }
@@ -83,14 +83,14 @@ export class LeaderHints {
 const silentMs = 10_000;
 
 /**
- * Nodes that did not answer when last asked. The others are asked before them: waiting for a lost node costs half of a
- * read's time, and the outcome of an append.
+ * Nodes that did not answer when last asked. Other nodes are asked first: waiting for a lost node costs half of a read's
+ * time, and the outcome of an append.
  */
 export class SilentNodes {
-  /** When a read may ask each again. */
+  /** When a read may ask each node again. */
   readonly #askAt = new Map<string, number>();
 
-  /** While a silent node is asked again, others do not wait for it too. */
+  /** Notes that a node is asked. While one request tries a silent node again, other requests do not wait for it too. */
   asked(node: NodeAddress, now: number): void {
     if (this.has(node)) this.missed(node, now);
   }
@@ -143,7 +143,7 @@ export class Roster {
     return this.#newest.get(cluster.name)?.cluster ?? cluster;
   }
 
-  /** The configuration of these members. */
+  /** The mark of the configuration that `present` comes from. */
   mark({ name }: Cluster): ConfigurationMark {
     return this.#newest.get(name)?.mark ?? { recoveryTerm: 0, index: toIndex(0) };
   }

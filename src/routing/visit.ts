@@ -24,7 +24,7 @@ import { Router } from "./router.ts";
 import { Roster } from "./targets.ts";
 import { type Call, callOf, type World } from "./world.ts";
 
-/** A request at its cluster. All that it asks there has one deadline. */
+/** A request at its cluster. Everything that it asks there has one deadline. */
 export interface Visit {
   readonly api: Api;
   readonly call: Call;
@@ -45,7 +45,7 @@ export interface Api {
   readonly directory: Directory;
 }
 
-/** One for each isolate. */
+/** Creates the state of an isolate. */
 export function createApi(world: World): Api {
   const roster = new Roster();
   const router = new Router(world, roster);
@@ -61,7 +61,7 @@ export interface Consistency {
 
 type Freshness = Omit<Consistency, "timeout_ms">;
 
-/** Reads all that was acknowledged before. */
+/** The consistency that sees every write that was acknowledged before. */
 export const newest = { consistency: "linearizable", min_index: 0 } as const;
 
 /** Asks a cluster, without a wait. Throws the problems of `Router.query`. */
@@ -97,8 +97,8 @@ export async function carryOut<C extends Command>(
 }
 
 /**
- * Replicas do not know the leader's time. If a log's time may be over, the leader is asked, at any consistency of the
- * read. `touch`: it is being read, so its time to live begins again. Throws the problems `log-not-found` and
+ * Asks the leader whether a log has expired, if it can expire. Replicas do not know the leader's time, so this happens at any
+ * consistency. `touch`: the log is being read, so its time to live begins again. Throws the problems `log-not-found` and
  * `log-gone`, and those of `Router.command`.
  */
 export async function renew(
@@ -119,7 +119,10 @@ export function waitWithin({ ttlSeconds }: Settings, waitMs: number): number {
   return ttlSeconds === null ? waitMs : Math.min(waitMs, ttlSeconds * 500);
 }
 
-/** How often one request may renew a log. Each renewal is a write, so a short time to live must cost more requests, not only more writes. */
+/**
+ * How often one request may renew a log. Each renewal is a write, so a short time to live must cost more requests, not only
+ * more writes.
+ */
 const renewalsMax = 8;
 
 /** How long a request that would last `ms` may follow a log, ms. After that its reader asks again. */
@@ -133,8 +136,8 @@ interface Described {
 }
 
 /**
- * A log whose time is not over. `touch`: it counts as read. Throws the problems `log-not-found` and `log-gone`, and
- * those of a query, and for a log with a time to live or an expiry also those of a command.
+ * Describes a log that has not expired. `touch`: this counts as a read. Throws the problems `log-not-found` and `log-gone`,
+ * and the problems of a query. For a log that can expire, it also throws the problems of a command.
  */
 export async function describeLog(
   visit: Visit,
@@ -156,7 +159,7 @@ export interface Holdings extends Usage {
   readonly prefix: string;
   /** The limits that an administrator has set for exactly this prefix. */
   readonly limits: Limits;
-  /** False: it has more logs than were counted. */
+  /** False: the prefix has more logs than were counted. */
   readonly isComplete: boolean;
 }
 

@@ -11,11 +11,11 @@ import { type Place, placeOf } from "./regions.ts";
 /** What the Worker needs from the world around it. */
 export interface World {
   nodes(env: Env): Nodes;
-  /** Ms since the epoch, on the clock of this isolate. */
+  /** The time, ms since the epoch, on the clock of this isolate. */
   now(): number;
   /** Uniform in [0, 1). */
   random(): number;
-  /** Ends early when `signal` aborts. */
+  /** Waits for `ms`, or until `signal` aborts. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
@@ -25,9 +25,9 @@ export interface Call {
   readonly preferred?: NodeId | undefined;
   readonly env: Env;
   readonly nodes: Nodes;
-  /** Its deadline, on `World.now`. */
+  /** The deadline, on `World.now`. */
   readonly deadline: number;
-  /** When it began, on `World.now`; null: each of its commands begins when it is sent first. */
+  /** When the call began, on `World.now`. Null: each command begins when it is first sent. */
   readonly beganAt: number | null;
   /** The place of the client; null if not known. */
   readonly place: Place | null;
@@ -68,13 +68,13 @@ export interface AskOptions {
 /** The nodes of all clusters, for the router. Every method throws `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
-  /** Null for a node that belongs to no cluster. */
+  /** The node's status. Null: it belongs to no cluster. */
   status(address: NodeAddress): Promise<Status | null>;
-  /** False if it has another identity already. */
+  /** Gives a node its identity. False: it has another one already. */
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
-  /** False if it was never prepared. */
+  /** Lets a node take part. False: it was never prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** Tells it that its cluster is deleted, or serves again. */
+  /** Tells a node that its cluster is deleted, or serves again. */
   tellDeletion(address: NodeAddress, deletion: Deletion): Promise<void>;
   /** A WebSocket to a node, with its purpose: 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number): Promise<Response>;

@@ -31,15 +31,15 @@ type AppendAnswer = AnswerOf<CommandRequest<AppendCommand>>;
 
 interface Waiting {
   readonly command: AppendCommand;
-  /** When it came, ms since the epoch. */
+  /** When the append arrived, ms since the epoch. */
   readonly at: number;
   readonly resolve: (answer: AppendAnswer) => void;
   readonly reject: (error: unknown) => void;
 }
 
 /**
- * A client with many appends under way gets many answers at once, and then sends as many appends. The next call waits so
- * long for them, ms: otherwise the first would go alone, and each call costs more than its appends.
+ * How long the next call waits for more appends, ms. A client that gets many answers at once then sends as many appends.
+ * Without the wait the first would go alone, and a call costs more than its appends.
  */
 const gatherMs = 1;
 
@@ -52,7 +52,7 @@ const callBytesMax = 2_097_152;
  */
 export class AppendQueue {
   readonly #node: AskableNode;
-  /** The waiting appends of each log that is at work. */
+  /** The waiting appends of each log with a call under way. */
   readonly #logs = new Map<string, Waiting[]>();
   /** How many appends went together in the last call. */
   #together = 1;
@@ -71,7 +71,7 @@ export class AppendQueue {
     });
   }
 
-  /** The client is gone. Appends that have not been sent never are. */
+  /** The client is gone. Unsent appends are dropped. */
   end(): void {
     this.#isOver = true;
   }

@@ -19,7 +19,7 @@ import {
 /** The node of a session, which serves its requests. */
 export interface AskableNode {
   readonly ask: <R extends Request>(request: R) => Promise<AnswerOf<R>>;
-  /** Ms since the epoch. */
+  /** The time, ms since the epoch. */
   now(): number;
   pause(ms: number): Promise<void>;
 }
@@ -43,7 +43,7 @@ async function askPatiently<R extends Request>(node: AskableNode, request: R): P
 
 /** The client that commands come from. */
 interface Origin {
-  /** When the first of them came, ms since the epoch. */
+  /** When the first command arrived, ms since the epoch. */
   readonly beganAt: number;
   /** Whether the client is gone. It may have sent its commands again elsewhere, so nothing more is sent for it. */
   readonly isGone: () => boolean;
@@ -58,10 +58,10 @@ interface Asking<C extends Command> {
 }
 
 /**
- * Sends all commands at once. Those that found no leader, and come after the last that may have happened, are sent
- * again, so that commands happen in their order or not at all. Later ones that the state of the log forbade are sent
- * again too, because that was the state without the earlier ones. A command that failed for another reason, like
- * `busy`, has not happened, and does not hold up the others. Each is answered once.
+ * Sends all commands at once. They happen in their order or not at all. A command that found no leader is sent again, unless
+ * a later one may have happened. Later commands that the log refused are sent again too, because the log lacked the earlier
+ * ones then. A command that failed for another reason, like `busy`, has not happened, and does not hold up the others. Each
+ * is answered once.
  */
 export async function askInOrder<C extends Command>(
   node: AskableNode,
@@ -87,7 +87,7 @@ export async function askInOrder<C extends Command>(
   }
 }
 
-/** The commands to send again: after the last that may have happened, from the first on that found no leader. */
+/** The commands to send again. They follow the last one that may have happened, and begin with one that found no leader. */
 function toSendAgain<T extends { readonly answer: Answer }>(told: readonly T[]): readonly T[] {
   const open = told.slice(told.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
   const first = open.findIndex(({ answer }) => isUndone(answer));
@@ -105,17 +105,17 @@ function answerIn<C extends Command>(
   return answer;
 }
 
-/** Only one failure leaves open whether it happened. */
+/** Whether a command may have happened. Only one kind of failure leaves that open. */
 function mayHaveHappened(answer: Answer): boolean {
   return answer.kind === "failure" ? answer.reason === "outcome-unknown" : !isForbidden(answer);
 }
 
-/** Whether the state of the log forbade it. */
+/** Whether the log refused the command. */
 function isForbidden(answer: Answer): boolean {
   return answer.kind === "outcome" && answer.outcome.kind === "refused";
 }
 
-/** Whether no leader was found, so that it can be sent again. */
+/** Whether no leader was found, so that the command can be sent again. */
 function isUndone(answer: Answer): boolean {
   return answer.kind === "failure" && (answer.reason === "not-leader" || answer.reason === "superseded");
 }
@@ -129,7 +129,7 @@ interface WantedTail {
 }
 
 /**
- * Where a tail begins, after all that was acknowledged before. Throws the problems `log-not-found`, `log-gone`,
+ * Finds where a tail begins, after all that was acknowledged before. Throws the problems `log-not-found`, `log-gone`,
  * `trimmed` and `beyond-tail`, and those of failures.
  */
 export async function openTail(node: AskableNode, wanted: WantedTail): Promise<TailPosition> {
@@ -149,7 +149,7 @@ export function positionAt(name: string, { page, index }: FoundPage, credit: num
   return { name, log: page.log, next: page.from, credit, minIndex: toIndex(index), stalledAt: null };
 }
 
-/** Replicas do not know the leader's time, so the leader tells whether the log's time is over. */
+/** Renews a log at the leader, which also tells whether it has expired. Replicas do not know the leader's time. */
 async function renewAt(node: AskableNode, name: string, cluster: string): Promise<void> {
   const command = { kind: "renew", name, touch: true } as const;
   const { outcome } = answered(await askPatiently(node, { kind: "command", command }), cluster);

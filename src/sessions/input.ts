@@ -82,7 +82,7 @@ export const clientMessage = z
   .discriminatedUnion("kind", [append, tail, credit, untail, ping])
   .openapi("SessionClientMessage");
 
-/** `batch` gives its records, and throws the problems of `toBatch`. */
+/** An append of a client. `batch` gives its records, and throws the problems of `toBatch`. */
 export type AppendMessage = Omit<z.output<typeof append>, "records"> & { readonly batch: () => SentBatch };
 export type TailMessage = z.output<typeof tail>;
 type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof append>> | AppendMessage;
@@ -119,7 +119,10 @@ const request = z.union([
     .transform((message): Subject => ({ tail: message.tail })),
 ]);
 
-/** A client's message; null if its subject can't be told, or if it is long and no append. `onParsed` hears how many values had to be parsed. */
+/**
+ * Parses a client's message. Null: its subject is not known, or it is long and not an append. `onParsed` gets the number of
+ * values that had to be parsed.
+ */
 export function parseMessage(
   text: string,
   onParsed?: (values: number) => void,
@@ -165,7 +168,7 @@ function jsonOf(text: string): unknown {
   }
 }
 
-/** An append without its records, and without conditions but those of a producer. */
+/** An append without its records. It may have a producer, but no other condition. */
 interface PlainAppend {
   readonly kind: "append";
   readonly id: number;
@@ -174,8 +177,8 @@ interface PlainAppend {
 }
 
 /**
- * Whether a message is a valid plain append whose `records` are empty. Almost all messages are such, and their schema would take
- * a third of the time in which a message is read.
+ * Whether a message is a valid plain append whose `records` are empty. Almost all messages are, and their schema would take a
+ * third of the time to read one.
  */
 function isPlainAppend(value: unknown): value is PlainAppend {
   if (!isObject(value)) return false;

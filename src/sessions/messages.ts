@@ -69,7 +69,7 @@ interface TailOutput {
 /** The format of a tail's output. */
 export interface TailFormat {
   records(tail: number, page: Page): TailOutput;
-  /** Null: it ends without a message. */
+  /** The last message of a tail. Null: it ends without one. */
   end(tail: number, why: TailEnd, next: number): string | Uint8Array | null;
 }
 
@@ -107,7 +107,7 @@ export const formats: Readonly<Record<Face, TailFormat>> = {
 
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** Most sessions have one tail, with the same number. The messages of other numbers are not kept: there may be thousands. */
+/** The message for each page, for one tail number: most sessions use the same. Others are not kept, as there may be thousands. */
 const messages = new WeakMap<Page, { readonly tail: number; readonly output: TailOutput }>();
 const texts = new WeakMap<Page, { readonly text: string; readonly bytes: number }>();
 const chunks = new WeakMap<Page, Uint8Array>();
@@ -132,7 +132,7 @@ function pageText(page: Page): { readonly text: string; readonly bytes: number }
   return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
 }
 
-/** The id is the sequence number after the record, so that `Last-Event-ID` says where to continue. */
+/** A page as events. Each id is the sequence number after the record, so that `Last-Event-ID` says where to continue. */
 function pageEvents(page: Page): Uint8Array {
   const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
   const json = new RecordJson(out, { isLine: true });

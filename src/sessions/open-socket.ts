@@ -60,11 +60,11 @@ function nullIfLost(error: unknown): null {
 }
 
 /**
- * Opens a bell, in the Worker: a tail that brings no records, and only tells that there is news after a page. Its socket hibernates,
- * so the node is not billed while it waits. Null: no node takes it.
+ * Opens a bell, in the Worker: a tail that brings no records, and only tells that there is news after a page. Its socket
+ * hibernates, so the node is not billed while it waits. Null: no node accepts it.
  */
 export async function openBell(at: Visit, log: string, after: FoundPage): Promise<Bell | null> {
-  // The Worker ends the wait with the token. An end at the node would cost an alarm.
+  // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
   const grant = { actions: [], prefix: log, cluster: at.cluster.name, expiresAt: null };
   const opening = { face: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
   const socket = (await openSocket(at, opening).catch(nullIfRefused))?.webSocket ?? null;

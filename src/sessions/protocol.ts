@@ -7,7 +7,7 @@ export const SESSION_PROTOCOL = "timberline.v1";
 
 /** The limits of a session and of its messages. */
 export const sessionLimits = {
-  /** Unanswered requests. They go to the leader together, so many small ones cost little more than a few. */
+  /** The most unanswered requests. They go to the leader together, so many small ones cost little more than a few. */
   requests: 256,
   /** Characters of their messages together. */
   characters: 8_388_608,
@@ -42,12 +42,15 @@ export const closeCodes = {
   deleted: 4002,
 } as const;
 
-/** The purpose of a socket: a session, one tail of a client, one tail that the Worker turns into events, or one that only tells it of news. */
+/**
+ * The purpose of a socket. `session`: appends and tails. `tail`: one tail of a client. `events`: one tail that the Worker
+ * turns into server-sent events. `bell`: one tail that only tells the Worker of news.
+ */
 export type Face = "session" | "tail" | "events" | "bell";
 
 /**
- * What the Worker, which has checked the token, tells the node about a socket. The requests of the socket carry the same as
- * the one that opened it.
+ * What the Worker, which has checked the token, tells the node about a socket. The socket's requests carry the tenant, limits
+ * and trace of the request that opened it.
  */
 export interface SocketOpening extends Carried {
   readonly face: Face;
@@ -63,7 +66,7 @@ export interface SocketOpening extends Carried {
 }
 
 export interface SavedTail extends TailPosition {
-  /** Its client's number for it. */
+  /** The client's number for the tail. */
   readonly id: number;
 }
 
@@ -85,5 +88,5 @@ export const readerOf = ({ face, tenant = "" }: Pick<SessionState, "face" | "ten
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 
-/** Decodes what `encodeOpening` gave. It always comes from the Worker. */
+/** Decodes what `encodeOpening` gave. The text always comes from the Worker. */
 export const decodeOpening = (text: string): SocketOpening => JSON.parse(text) as SocketOpening;

@@ -40,7 +40,7 @@ export interface Wire {
 /** The node of a session. */
 export interface SessionNode extends AskableNode {
   readonly tails: FanOut;
-  /** Bounds the tails of all of its sessions. */
+  /** Bounds the tails of all of the node's sessions. */
   readonly tailPlaces: Shares;
   /** Bounds the characters of the appends that all of its sessions have under way. */
   readonly room: Shares;
@@ -73,7 +73,7 @@ export class Session implements TailHome {
   readonly #tails: SessionTails;
   readonly #answers = new AnswerOrder();
   readonly #appends: AppendQueue;
-  /** Characters of a message, at most. Only appends are long. */
+  /** The most characters of a message. Only appends are long. */
   readonly #longest: number;
   readonly #resume = (): void => this.#tails.resume();
   #isOver = false;
@@ -93,7 +93,7 @@ export class Session implements TailHome {
     for (const { id, ...position } of tails) this.#tails.begin(id, position);
   }
 
-  /** Whose places the session takes. */
+  /** The tenant whose places the session takes. */
   get tenant(): string {
     return this.#fixed.tenant ?? "";
   }
@@ -102,7 +102,7 @@ export class Session implements TailHome {
     return this.#fixed.face === "bell";
   }
 
-  /** When its token expires, ms since the epoch. */
+  /** When the session's token expires, ms since the epoch. */
   get expiresAt(): number {
     return this.#fixed.grant.expiresAt ?? Number.POSITIVE_INFINITY;
   }
@@ -192,12 +192,15 @@ export class Session implements TailHome {
     this.#answers.add(characters, answer);
   }
 
-  /** An answer may wait long for its turn. A closure that was made beside its request would keep the records in memory. */
+  /**
+   * Makes the function that sends an answer, which may wait long. A closure made beside its request would keep the records
+   * alive.
+   */
   #saying(text: string): () => void {
     return () => this.deliver(text);
   }
 
-  /** An answer is sent outside of the event that it comes from. */
+  /** Guards an answer, because it is sent outside of the event that caused it. */
   #guarded(give: () => void): () => void {
     return () => this.#node.guard(() => this.#isOver || give());
   }
@@ -252,7 +255,7 @@ export class Session implements TailHome {
     this.deliver(untailedText(id));
   }
 
-  /** Whether its token has expired. Then the session is closed. */
+  /** Whether the token has expired. If so, this closes the session. */
   hasExpired(): boolean {
     if (this.#node.now() < this.expiresAt) return false;
     this.close(closeCodes.policy, "the token has expired");
@@ -298,7 +301,7 @@ interface RequestResult {
   readonly seq?: number;
 }
 
-/** A line for the log about a request of a session, like that of an HTTP request at its node; null without a trace. */
+/** The log line for a request of a session, in the form of `servedLine`. Null: the session has no trace. */
 function requestLine(
   traceparent: string | undefined,
   message: RequestMessage,

@@ -17,21 +17,24 @@ import {
 import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
 
-/** Sockets of one tenant at one node, if it is alone. All tenants have less than twice as many: the platform's limit is 32,768. */
+/**
+ * The most sockets of a tenant that is alone at a node. All tenants have less than twice that; the platform's limit is
+ * 32,768.
+ */
 export const SOCKETS_MAX = 10_000;
 
-/** Tails of one tenant at one node, if it is alone. Each takes about 600 bytes of memory. */
+/** The most tails of a tenant that is alone at a node. Each takes about 600 bytes of memory. */
 export const TAILS_MAX = 20_000;
 
 /**
- * Characters of the appends that the sessions of a tenant have under way, if it is alone. In memory they take several times as
- * many bytes.
+ * The most characters of appends that a tenant has under way, if it is alone. In memory they take several times as many
+ * bytes.
  */
 const charactersMax = 8_388_608;
 
 /**
- * How much work a tenant may have had beyond its share, ms. New sockets are refused long before a message closes its session, so a wave
- * of connections ends none that is open. All the appends that a tenant may have under way cost less than `message`.
+ * How much work a tenant may have had beyond its share, ms. New sockets are refused long before a message closes its session,
+ * so a wave of new connections closes no open one. All the appends that a tenant may have under way cost less than `message`.
  */
 const debtMsMax = { socket: 100, message: 500 };
 
@@ -60,8 +63,8 @@ export class Sockets implements SocketFace, SessionNode {
   readonly #parts: SocketParts;
   readonly #sessions = new Map<WebSocket, Session>();
   /**
-   * The tenant of each socket. One that this node has closed keeps its place until its client closes it too: the platform still counts
-   * it, and can't be made to drop it.
+   * The tenant of each socket. A socket that this node has closed keeps its place until its client closes it too: the
+   * platform still counts it, and can't be made to drop it.
    */
   readonly #holders = new Map<WebSocket, string>();
   readonly #places = new Shares(SOCKETS_MAX);
@@ -82,7 +85,7 @@ export class Sockets implements SocketFace, SessionNode {
     node.followed(this.tails.hasSubscribers);
   }
 
-  /** The answer resumes its caller outside of the event, so the caller enters the node by `guard`. */
+  /** Asks the node. The answer resumes the caller outside of the event, so the caller must enter the node through `guard`. */
   readonly ask = <R extends NodeRequest>(request: R): Promise<AnswerOf<R>> =>
     new Promise((resolve) => {
       const answer = (given: Answer): void => resolve(answerTo(request, given));
@@ -149,7 +152,7 @@ export class Sockets implements SocketFace, SessionNode {
     const tenant = this.#holders.get(socket);
     this.#holders.delete(socket);
     if (tenant !== undefined) this.#places.giveBack(tenant, 1);
-    // The runtime may delay its own answer to a close until the object is idle.
+    // The runtime may delay its own answer to a close until the object has no work.
     if (socket.readyState === WebSocket.CLOSING) socket.close(1000);
   }
 
@@ -196,8 +199,8 @@ export class Sockets implements SocketFace, SessionNode {
   }
 
   /**
-   * Closes the sessions whose tokens have expired. The runtime answers pings without the object, so that the alarm must ring
-   * for those that are silent otherwise.
+   * Closes the sessions whose tokens have expired. The runtime answers pings without the object, so a session that sends
+   * nothing else needs the alarm.
    */
   #endExpired(): void {
     if (this.now() >= this.#firstExpiresAt) {
@@ -230,7 +233,7 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
   }
 }
 
-/** A lost socket throws at every use. The object is notified of the loss separately. */
+/** The wire of a WebSocket. It skips a lost socket, which would throw at every use. The object learns of the loss separately. */
 class SocketWire implements Wire {
   readonly #socket: WebSocket;
   readonly #unread: Unread<WebSocket>;

@@ -7,17 +7,17 @@ import type { Page } from "../transport/protocol.ts";
 import type { TailFormat } from "./messages.ts";
 import { type SavedTail, sessionLimits } from "./protocol.ts";
 
-/** The tails of one session, by their client's numbers. */
+/** The tails of one session, by their client's numbers. They share a connection, so a tail beyond its credit holds up all. */
 export class SessionTails {
   readonly #fanOut: FanOut;
   readonly #places: Shares;
   readonly #home: TailHome;
-  /** The tail that began, or was last served, longest ago comes first. */
+  /** The running tails. The one that has waited longest comes first. */
   readonly #tails = new Map<number, SessionTail>();
   /** The tails that have not begun yet, and the credit that each has by now, bytes. */
   readonly #reserved = new Map<number, number>();
 
-  /** `places`: of all tails at the node. */
+  /** `places` bounds all tails at the node. */
   constructor(fanOut: FanOut, places: Shares, home: TailHome) {
     this.#places = places;
     this.#fanOut = fanOut;
@@ -50,7 +50,7 @@ export class SessionTails {
     this.#tails.set(tail.id, tail);
   }
 
-  /** Whether the session may have so much more credit, also for the tails that have not begun yet. */
+  /** Whether the session may have `bytes` more credit, counting the tails that have not begun yet. */
   #mayHave(bytes: number): boolean {
     const reserved = [...this.#reserved.values()].reduce((sum, credit) => sum + credit, 0);
     return this.credit + reserved + bytes <= sessionLimits.credit;
@@ -87,7 +87,7 @@ export class SessionTails {
     if (this.#reserved.delete(id)) this.#places.giveBack(this.#home.tenant, 1);
   }
 
-  /** Begins a reserved tail, with the credit that came meanwhile. */
+  /** The position of a reserved tail, with the credit that came meanwhile. */
   opened(id: number, position: TailPosition): TailPosition {
     return { ...position, credit: this.#reserved.get(id) ?? position.credit };
   }
@@ -155,7 +155,7 @@ export interface TailHome {
 
 /** One tail of a session. */
 export class SessionTail implements Subscriber {
-  /** Its client's number for it. */
+  /** The client's number for the tail. */
   readonly id: number;
   readonly #home: TailHome;
   readonly #siblings: SessionTails;

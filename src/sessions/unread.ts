@@ -14,13 +14,13 @@ const messageBytes = 256;
 /** The pause between two looks at the sockets, ms. The runtime has no event for a buffer that drains. */
 const lookMs = 50;
 
-/** The most sockets of a tenant that go on after one look. Each costs the tenant time, even if the room is gone again. */
+/** The most sockets of a tenant that resume after one look. Each costs the tenant time, even if the room is gone again. */
 const resumedMax = 256;
 
 /** A socket, as far as it is counted. */
 type CountedSocket = Pick<WebSocket, "send"> &
   Pick<EventTarget, "addEventListener"> & {
-    /** An older workerd, which a project may run locally, lacks it. Then nothing is bounded. */
+    /** An older workerd, which a project may run locally, lacks this field. Then nothing is bounded. */
     readonly bufferedAmount?: number;
   };
 
@@ -29,7 +29,7 @@ const bufferedIn = ({ bufferedAmount = 0 }: CountedSocket): number => bufferedAm
 /** What a session asks about the room of its tenant. */
 export type UnreadRoom = Omit<Unread<never>, "send">;
 
-/** The messages that waited in the buffer of a socket at the last look, and those that were sent since. */
+/** The messages that waited in the buffer of a socket at the last look, and all that were sent since. */
 interface Backlog {
   readonly tenant: string;
   /** The bytes of each message, oldest first. */
@@ -93,7 +93,7 @@ export class Unread<Socket extends CountedSocket> {
     this.#waiting.get(tenant)?.delete(resume);
   }
 
-  /** A tenant without unread bytes always has room: the last pages of other tenants may have overdrawn the shares. */
+  /** Whether a tenant has room. One without unread bytes always has, even if other tenants have overdrawn the shares. */
   #hasRoom(shares: Shares, tenant: string): boolean {
     if (tenant === "") return true;
     if (Math.abs(this.#host.now() - this.#lookedAt) >= lookMs) this.#look();
@@ -109,8 +109,8 @@ export class Unread<Socket extends CountedSocket> {
   }
 
   /**
-   * The `bufferedAmount` of a lost socket keeps its last value. If the socket was lost before its client closed it, it gets an
-   * `error` event. Otherwise it is only released.
+   * Gives back what has left the buffers. The `bufferedAmount` of a lost socket keeps its last value. If the socket was lost
+   * before its client closed it, it gets an `error` event. Otherwise it is only released.
    */
   #look(): void {
     this.#lookedAt = this.#host.now();

@@ -20,26 +20,26 @@ import { Looks, type Notes } from "../chores/notes.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 import type { Host, ObjectStore } from "../host.ts";
 
-/** How many parts a volume may have beyond its size, for what its entries hold beside their records. */
+/** How many parts a volume may have beyond its size. Entries hold more than their records. */
 const sparePartsMax = 8;
 
 /** When records are archived, and in which sizes. */
 export interface ArchiveOptions {
-  /** For logs without a rule of their own. */
+  /** The rule for logs that have none of their own. */
   readonly rule: ArchiveRule;
-  /** About so many bytes of records fill a volume … */
+  /** The approximate size of the records in one volume, bytes. */
   readonly volumeBytes: number;
-  /** … and a part of it. */
+  /** The approximate size of the records in one part, bytes. */
   readonly partBytes: number;
-  /** How often a leader looks for old records, in some logs each time, ms. */
+  /** How often a leader checks some logs for old records, ms. */
   readonly lookMs: number;
   /** How long to wait after the archive has failed, ms. */
   readonly retryMs: number;
-  /** How often a page of its names is looked through for what was left behind, ms. */
+  /** How often a page of object names is scanned for orphans, ms. */
   readonly patrolMs: number;
 }
 
-/** What the work on the archive needs of its member. */
+/** What the archiver and the reclaimer need from their node. */
 export interface ArchiveParts {
   readonly raft: Raft;
   readonly storage: Storage;
@@ -48,7 +48,7 @@ export interface ArchiveParts {
   readonly intact: Scrubber["intact"];
   /** Proposes an entry. False: the leader accepts no more. */
   readonly propose: (entry: LogEntry) => boolean;
-  /** Runs an input, as a part of a group. */
+  /** Runs an input in a cycle. */
   readonly enter: (input: () => void) => void;
   /** Milliseconds on the clock of `raft`. */
   readonly now: () => number;
@@ -68,22 +68,22 @@ interface Draft extends Due {
 }
 
 /**
- * Lets the leader move old records to the archive: one volume at a time, beside all other work. A volume counts only once its bytes
- * were read back, and its entry is committed. No request waits for it.
+ * Lets the leader move old records to the archive: one volume at a time, beside all other work. A volume counts only once its
+ * bytes were read back, and its entry is committed. No request waits for it.
  */
 export class Archiver {
   readonly #parts: ArchiveParts;
   readonly #options: ArchiveOptions;
-  /** After a failure it waits until then. */
+  /** The end of the pause after a failure. */
   #dueAt = 0;
   #isBusy = false;
   /** Logs that have a volume due, in the order of their turns. */
   readonly #due = new Set<string>();
   readonly #looks: Looks;
   #lookAt = 0;
-  /** Logs up to this name have been looked at; null: all. */
+  /** The last log name that was checked. Null: all were. */
   #after: string | null;
-  /** The entry of the last volume: until it is committed, that volume would be made again. */
+  /** The entry of the last volume. The archiver waits for its commit, or it would make that volume again. */
   #lastEntry = toIndex(0);
 
   constructor(parts: ArchiveParts, options: ArchiveOptions, notes: Notes) {
@@ -93,7 +93,7 @@ export class Archiver {
     this.#after = notes.archiver ?? null;
   }
 
-  /** The leader falls asleep. Without the note, each life of its object would look at the same first logs. */
+  /** The notes of a leader that falls asleep. Without them, each instance would check the same first logs. */
   sleep(): Notes {
     return { archiver: this.#after, archiverLookedTo: this.#looks.sleep() };
   }
@@ -103,7 +103,7 @@ export class Archiver {
     return this.#isBusy;
   }
 
-  /** Called now and then. */
+  /** Begins the next volume, if one is due. */
   review(): void {
     const { role, sleep, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
     if (this.#isBusy || role.name !== "leader" || sleep !== null) return;
@@ -159,7 +159,7 @@ export class Archiver {
       return;
     }
     const [first, last] = [entries[0], entries.at(-1)].map((entry) => entry && toStoredBatch(entry));
-    // It may have been trimmed meanwhile.
+    // The log may have been trimmed meanwhile.
     if (first === undefined || last === undefined || first.start !== next) {
       this.#end(0);
       return;
@@ -184,7 +184,7 @@ export class Archiver {
     store.put(nameOf(log, volume), concat(pieces), () => this.#verify(log, volume, 0, 0));
   }
 
-  /** Reads the volume back, part by part. What was written before, maybe by another attempt, may be read too. */
+  /** Reads the volume back, part by part. The object may come from an earlier attempt. */
   #verify(log: LogId, volume: Volume, at: number, offset: number): void {
     const part = volume.parts[at];
     if (part === undefined) {
@@ -206,7 +206,7 @@ export class Archiver {
     if (role.name !== "leader" || currentTerm !== volume.term) return;
     const entry = archival(log, volume, storage.view(lastIndex), this.#parts.host.now());
     if (entry === null) return;
-    // It may have fallen asleep meanwhile.
+    // The cluster may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleep !== null;
     if (isAsleep) raft.wake(this.#parts.now());
     if (!propose(entry)) {
@@ -214,7 +214,7 @@ export class Archiver {
       return;
     }
     this.#lastEntry = raft.state.lastIndex;
-    // Only a volume that is taken counts as work. Refusals can go on for as long as a member is absent.
+    // Only an accepted volume counts as work. Refusals can continue for as long as a member is absent.
     if (!isAsleep) raft.wake(this.#parts.now());
   }
 

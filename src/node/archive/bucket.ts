@@ -4,7 +4,7 @@ import type { ObjectStore } from "../host.ts";
 /** What a bucket needs from the object that uses it. */
 interface BucketParts {
   readonly bucket: R2Bucket;
-  /** What the names of the cluster's objects begin with in the bucket. */
+  /** The prefix of the cluster's objects in the bucket. */
   prefix(): string;
   readonly after: After;
   /** Runs an input from outside. If it throws, the object is dropped. */
@@ -13,15 +13,15 @@ interface BucketParts {
   until<T>(work: Promise<T>): Promise<T>;
 }
 
-/** A write of a volume may take this long, and any other call, ms. */
+/** The time limits for the write of a volume and for any other call, ms. */
 const putTimeoutMs = 60_000;
 const timeoutMs = 10_000;
 
-/** An R2 bucket that holds the volumes of a cluster, and maybe those of others. */
+/** An R2 bucket with the volumes of a cluster. Other clusters may share it. */
 export class Bucket implements ObjectStore {
   /** Calls that failed, or took too long. */
   failures = 0;
-  /** When the last of them failed, ms since the epoch. */
+  /** When the last call failed, ms since the epoch. */
   #failedAt = Number.NEGATIVE_INFINITY;
   readonly #parts: BucketParts;
 

@@ -16,11 +16,11 @@ export interface PlacedPart {
 /** A request or a tail that waits for parts. */
 export interface PartsReader {
   readonly tenant: string;
-  /** False: it has left, so nothing is fetched for it, and `done` may not be called. */
+  /** False: the reader has left. Nothing is fetched for it, and `done` may not be called. */
   isWaiting(): boolean;
   /**
-   * Called as soon as all of its parts are here together, or if they can't be read now. `hasPaid`: they were fetched for this reader.
-   * Then it must not wait for its tenant's turn: by then they might be gone, again and again.
+   * Called once all parts are in the cache together, or can't be read now. `hasPaid`: they were fetched for this reader. The
+   * reader must then not wait for its tenant's turn, because the parts might be gone each time.
    */
   done(isThere: boolean, hasPaid: boolean): void;
 }
@@ -30,21 +30,21 @@ interface Fetch {
   readonly reader: PartsReader;
 }
 
-/** Parts that stay in memory, bytes. */
+/** The size of the cache, bytes. */
 const bytesMax = 16_777_216;
 
-/** Fetches at a time. Each holds the parts of one page. */
+/** The most fetches at a time. Each holds the parts of one page. */
 const fetchesMax = 4;
 
 /** The parts of volumes that were read last, for all readers of a node. */
 export class PartCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
   readonly #pace: Pace | null;
-  /** The one that was used last comes last. */
+  /** The cached parts. The most recently used one is last. */
   readonly #parts = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
   #bytes = 0;
   #underWay = 0;
-  /** By tenant, in the order of their turns. */
+  /** The waiting fetches by tenant, in the order of their turns. */
   readonly #waiting = new Map<string, Fetch[]>();
   #isStarting = false;
 
@@ -72,7 +72,7 @@ export class PartCache {
     this.#goOn();
   }
 
-  /** A fetch whose parts are here by now ends at once. Thousands may, so they must not call each other. */
+  /** Starts waiting fetches. A fetch whose parts are cached ends at once. Thousands can do so, so this must not recurse. */
   #goOn(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;

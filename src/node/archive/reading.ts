@@ -13,7 +13,7 @@ import {
 import { toStoredBatch } from "../../storage/row.ts";
 import type { PartCache, PlacedPart } from "./part-cache.ts";
 
-/** What is read is in volumes, and these parts of them must be fetched first. */
+/** A read needs these parts of volumes, which must be fetched first. */
 export class PartsMissing extends Error {
   readonly kind = "parts-missing";
   readonly places: readonly PlacedPart[];
@@ -25,12 +25,12 @@ export class PartsMissing extends Error {
   }
 }
 
-/** Volumes that are looked up at once. */
+/** The most volumes in one lookup. */
 const volumesMax = 16;
 
 /**
- * Reads batches as of one committed entry: from rows, or from volumes if they are archived. Then the parts that are needed must be in
- * the cache. Throws `PartsMissing` if they are not, and `StorageError`.
+ * Reads batches as of one committed entry, from rows or from cached parts of volumes. Throws `PartsMissing` if a part is not
+ * cached, and `StorageError`.
  */
 export class Reading {
   readonly #storage: Storage;
@@ -51,7 +51,7 @@ export class Reading {
     return this.entries(range, archived).map(toStoredBatch);
   }
 
-  /** As `batches`, with all that their entries say. A page ends where it ended before its records were archived. */
+  /** As `batches`, but returns whole entries. A page ends at the same record, whether it is archived or not. */
   entries(range: Omit<BatchRange, "upTo">, archived: number): readonly Entry[] {
     const { from, until, recordsMax, bytesMax } = range;
     const rows = { ...range, upTo: this.#upTo };
@@ -73,7 +73,7 @@ export class Reading {
   seekTime(span: Span, timestamp: number, archived: number): Seq {
     const found = seek(span, this.view, (batch) => batch.timestamp < timestamp);
     if (found >= archived || found >= span.until) return found;
-    // So far it is only known in which volume it is.
+    // So far only the record's volume is known.
     for (const place of partsFrom(this.view, span.log, found)) {
       if (place.part.timestamp < timestamp) continue;
       const entries = this.#cache.entries(place);
@@ -94,7 +94,7 @@ export class Reading {
       if (place.done === true) throw lost(log, next);
       used.push(place.value);
       const entries = this.#cache.entries(place.value);
-      // All that this page needs is fetched together, or else one part could take the place of another.
+      // All parts of the page are fetched together. Otherwise one could push another out of the cache.
       if (entries === null) throw new PartsMissing([...used, ...upcoming(parts, place.value, range)]);
       for (const entry of entriesFrom(entries, from)) {
         if (toStoredBatch(entry).start >= until) return;
@@ -161,6 +161,6 @@ function* upcoming(
   }
 }
 
-/** The problem if this copy lacks a record. */
+/** The error for a record that this node lacks. */
 export const lost = (log: LogId, seq: number): StorageError =>
   new StorageError("damaged-entry", `record ${seq} of log ${log} is neither in a row nor in a volume`);

@@ -7,23 +7,28 @@ import type { Notes } from "../chores/notes.ts";
 import type { ArchiveOptions, ArchiveParts } from "./archiver.ts";
 
 /**
- * Lets the leader remove objects of the archive that no log needs any more: soon after a trim or a deletion, and now and then also
- * those that were left behind, as by a leader that died. Committed entries alone decide, so it does no harm if this happens late, twice,
- * or at a leader that was deposed. They must be on the disks of all members: if one of them goes on alone after a forced recovery, it
- * knows of the same trims and deletions, and asks for none of the removed objects.
+ * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. A patrol
+ * also scans for orphans, which a crashed leader can leave.
+ *
+ * * Only committed entries decide, so a removal may happen late, twice, or at a deposed leader. All members must have stored
+ * these entries. Then a member that continues alone after a forced recovery knows the same trims and deletions, and asks for
+ * no removed object.
  */
 export class Reclaimer {
   readonly #parts: ArchiveParts;
   readonly #options: Pick<ArchiveOptions, "retryMs" | "patrolMs">;
-  /** Names after which there may be such objects. */
+  /** Object names after which obsolete objects may follow. */
   readonly #places = new Set<string>();
-  /** Trims and deletions up to this entry were noticed; null: none, as this node did not lead. */
+  /** Entries up to here were checked for trims and deletions. Null: this node was not the leader. */
   #seen: Index | null;
   #isBusy = false;
   #dueAt = 0;
-  /** Most nodes are awake only for a moment, and a patrol costs a call: so few of them make one, but some do. */
+  /**
+   * When the next patrol starts. A patrol costs a call, so the first one starts at a random time: most short-lived nodes skip
+   * it.
+   */
   #patrolAt: number;
-  /** Where the next patrol begins; null: anywhere, because this object may not live long enough to come to the end. */
+  /** Where the next patrol begins. Null: at a random place, because this instance may die before the end. */
   #patrol: string | null = null;
 
   constructor(parts: ArchiveParts, options: Pick<ArchiveOptions, "retryMs" | "patrolMs">, notes: Notes) {
@@ -33,17 +38,17 @@ export class Reclaimer {
     this.#patrolAt = parts.now() + parts.host.random() * options.patrolMs;
   }
 
-  /** The leader falls asleep. What was deleted while a member was absent is noticed only when that member is back. */
+  /** The notes of a leader that falls asleep. A deletion while a member is absent is noticed only when that member is back. */
   sleep(): Notes {
     return { reclaimer: this.#seen };
   }
 
-  /** Whether the archive is being looked through. */
+  /** Whether a scan of the archive is under way. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
 
-  /** Called now and then. */
+  /** Notices trims and deletions, and starts a scan if one is due. */
   review(): void {
     const { role, sleep, commitIndex } = this.#parts.raft.state;
     if (role.name !== "leader") this.#seen = null;
@@ -75,7 +80,7 @@ export class Reclaimer {
     if (place !== undefined) this.#parts.store.list(place, (names) => this.#look(place, names));
   }
 
-  /** Removes what is obsolete of the names after `place`, and goes on from there if there may be more. */
+  /** Removes the obsolete objects among the names after `place`, and continues if more may follow. */
   #look(place: string, names: readonly string[] | null): void {
     if (names === null) {
       this.#pause();
@@ -104,7 +109,7 @@ export class Reclaimer {
     return names.filter((name) => isObsolete(name, view, index, term, known));
   }
 
-  /** Up to here all members hold what is committed. Null: this node does not lead, or a member needs a snapshot first. */
+  /** The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. */
   #heldByAll(): Index | null {
     const { role, commitIndex, snapshot } = this.#parts.raft.state;
     if (role.name !== "leader") return null;
@@ -119,7 +124,7 @@ export class Reclaimer {
   }
 }
 
-/** The folders with volumes that hold records of a log: its own, and those of its sources. A patrol finds those of lives without rows. */
+/** The folders that hold volumes of a log or of its sources. A patrol finds the folders of lives that have no rows left. */
 function foldersOf(log: LogId, view: LogView): readonly string[] {
   const sources = view.lifeOf(log)?.state.fork?.lineage ?? [];
   return [log, ...sources.map((source) => source.log)].flatMap((holder) => {

@@ -4,12 +4,12 @@ import { type Index, toIndex } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";
 import type { NodeOptions } from "../options.ts";
 
-/** How often a node looks whether records were trimmed or deleted, ms. */
+/** How often a node checks for trimmed or deleted records, ms. */
 const lookEveryMs = 10_000;
 
 /**
- * Compacts a node's log, independently of other nodes. Keeps a bounded tail of entries for slow followers, but not if it has
- * trimmed or deleted records; and removes dead rows, some with each group of inputs.
+ * Compacts a node's log, independently of other nodes, and removes some dead rows in each cycle. It keeps a bounded tail of
+ * entries for slow followers, unless that tail has trimmed or deleted records.
  */
 export class Compaction {
   readonly #raft: Raft;
@@ -18,7 +18,7 @@ export class Compaction {
   readonly #tail: Tail;
   /** The mark up to which no dead rows are left. */
   #cleanTo = toIndex(0);
-  /** The last entry that made rows dead, as far as it has looked. */
+  /** The last entry that made rows dead, as of the last check. */
   #freeing = toIndex(0);
   #lookAt = 0;
 
@@ -34,7 +34,10 @@ export class Compaction {
     this.#tail.written(persist);
   }
 
-  /** Looks for dead records, now and then or `atOnce`. `now` is on the clock of consensus. `isShort`: room is worth more than a tail. */
+  /**
+   * Checks for dead records, now and then or `atOnce`. `now` is on the clock of consensus. `isShort`: room is worth more than
+   * a tail.
+   */
   look(now: number, atOnce: boolean, isShort: boolean): void {
     const { snapshot, lastIndex, sleep } = this.#raft.state;
     const isDue = now >= this.#lookAt || atOnce || isShort;
@@ -49,10 +52,7 @@ export class Compaction {
     return this.#freeing === this.#raft.state.lastIndex;
   }
 
-  /**
-   * Lets consensus compact what lies before the tail; call its `ready` afterwards. Acts rarely, so that it costs
-   * little.
-   */
+  /** Lets consensus compact the entries before the tail. Call its `ready` afterwards. This acts rarely, so it costs little. */
   advance(): void {
     const { snapshot, commitIndex } = this.#raft.state;
     const index = this.#tailStart(commitIndex);
@@ -81,7 +81,7 @@ export class Compaction {
     return this.isClean && this.#tailStart(lastIndex) <= snapshot.index;
   }
 
-  /** True if it may have removed rows. */
+  /** Removes some dead rows. False: there were none. */
   removeDead(): boolean {
     if (this.isClean) return false;
     const { index } = this.#raft.state.snapshot;
@@ -103,8 +103,8 @@ export class Compaction {
 const parts = 8;
 
 /**
- * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has
- * written. Earlier entries are bounded by their number alone.
+ * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has written.
+ * Earlier entries are bounded by their number alone.
  */
 export class Tail {
   readonly #partBytes: number;

@@ -5,7 +5,7 @@ import type { Storage } from "../../storage/contract.ts";
 
 /** The usage of a prefix, as far as it is counted. */
 export interface Count extends Record<keyof Usage, number> {
-  /** The names up to this one are counted; null: all are. */
+  /** The last name that was counted. Null: all are counted. */
   upTo: string | null;
   /** The first entry since the count began that may have freed something. From there on the true usage may be lower. */
   freedAt: number;
@@ -16,24 +16,24 @@ export interface Count extends Record<keyof Usage, number> {
  * its sleep, so they cost no write, and they hold exactly as long as that mark does. A node can do without any of them.
  */
 export interface Notes {
-  /** The last entry that the sweeper has checked, and the end of its cycle. */
+  /** The last entry that the sweeper has checked, and the end of its pass. */
   readonly sweeper?: readonly [Index, Index];
   /** The last name that the archiver has looked at. */
   readonly archiver?: string | null;
-  /** The end of the log at the last look of each. */
+  /** The end of the log at the last look of the sweeper, and of the archiver. */
   readonly sweeperLookedTo?: Index | null;
   readonly archiverLookedTo?: Index | null;
   /** The last entry whose trims and deletions the reclaimer has noticed. */
   readonly reclaimer?: Index | null;
   /** The peers for which the platform had no more room. */
   readonly exhausted?: readonly NodeId[];
-  /** By prefix. */
+  /** The usage of tenants, by prefix. */
   readonly counts?: readonly (readonly [string, Count])[];
-  /** Whether the deliverer has heard of all that it needs to. */
+  /** Whether the deliverer has heard of all changes. */
   readonly isHeard?: boolean;
 }
 
-/** Notes that are damaged count as none. */
+/** Parses stored notes. Damaged notes count as none. */
 export function parseNotes(text = "{}"): Notes {
   try {
     return JSON.parse(text);
@@ -42,21 +42,21 @@ export function parseNotes(text = "{}"): Notes {
   }
 }
 
-/** Logs that have their turn in one look … */
+/** How many logs have their turn in one look. */
 const turnsMax = 100;
-/** … and in the first one after a sleep. */
+/** How many logs have their turn in the first look after a sleep. */
 const turnsAfterSleep = 8;
 
 interface Look {
   /** Logs that are looked at out of turn. */
   readonly changed: readonly Life[];
-  /** How many have their turn. */
+  /** How many logs have their turn. */
   readonly turns: number;
 }
 
 /**
- * Sizes the looks of a leader that goes through all logs in turn. Rows read are billed, and most wakes are for one request. So the
- * first look after a sleep takes only the logs that have changed since the last look, and a few others.
+ * Sizes the looks of a leader that goes through all logs in turn. Rows read are billed, and most wakes are for one request.
+ * So the first look after a sleep takes only the logs that have changed since the last look, and a few others.
  */
 export class Looks {
   readonly #storage: Storage;
@@ -64,14 +64,14 @@ export class Looks {
   #lookedTo: Index | null;
   #hasSlept: boolean;
 
-  /** `lookedTo`: what `sleep` returned in an earlier life. */
+  /** `lookedTo`: what `sleep` returned in an earlier instance. */
   constructor(storage: Storage, lookedTo: Index | null = null) {
     this.#storage = storage;
     this.#lookedTo = lookedTo;
     this.#hasSlept = lookedTo !== null;
   }
 
-  /** The leader falls asleep. */
+  /** The note of a leader that falls asleep. */
   sleep(): Index | null {
     this.#hasSlept = true;
     return this.#lookedTo;

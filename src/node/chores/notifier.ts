@@ -10,38 +10,40 @@ const againMs = 1_000;
 /** After this time without an answer, a notification counts as lost, ms. */
 const lostAfterMs = 10_000;
 
-/** If more logs than this changed, any may have. */
+/** The most names in a notification. Beyond that it says that any log may have changed. */
 const namesMax = 1_000;
 
-/** After a look that stepped over more deleted subscriptions than this, the next one waits. No tenant pays for a look. */
+/** A look that skips more deleted subscriptions than this delays the next look, because no tenant pays for it. */
 const removedMax = 100;
 const lookPauseMs = 10_000;
 
 /**
- * A leader tells the deliverer of its cluster's subscriptions which logs have changed, after they are committed: one
- * notification at a time, repeated until it is heard. A new leader begins with the news that any log may have changed,
- * in case its predecessor was lost before it told. A cluster without subscriptions tells nothing. It looks for
- * subscriptions only if its leader is new or a document was written.
+ * Tells the deliverer of the cluster's subscriptions which logs have changed, once that is committed. The leader sends one
+ * notification at a time, and repeats it until it is heard. A new leader first says that any log may have changed, because
+ * its predecessor may have died before it told.
+ *
+ * A cluster without subscriptions sends nothing. The leader looks for subscriptions only when it is new, or after a document
+ * was written.
  */
 export class Notifier {
   readonly #raft: Raft;
   readonly #host: Host;
   readonly #answered: () => void;
-  /** The deliverer has heard of all up to here; null: this node has told nothing yet in its term. */
+  /** The last entry that the deliverer has heard of. Null: this node has told it nothing in this term. */
   #heard: Index | null = null;
-  /** The term in which it leads; 0: it does not lead. */
+  /** The term in which this node leads; 0: it does not lead. */
   #term = 0;
   /** Whether there are subscriptions; null: not known yet. */
   #isWatched: boolean | null = null;
   /** Once this index is committed, look whether there are subscriptions. */
   #lookIndex: Index | null = null;
-  /** Until then, it does not look whether the last subscription is gone, ms since the epoch. */
+  /** The earliest time to check whether the last subscription is gone, ms since the epoch. */
   #looksAt = 0;
   #isTelling = false;
   /** When to tell again, or to check whether the last notification was lost, ms since the epoch. */
   #againAt: number | null = null;
 
-  /** `answered`: the deliverer has answered, or can't be reached. `review` must be called. */
+  /** `answered` is called when the deliverer has answered, or can't be reached. It must cause a `review`. */
   constructor(raft: Raft, host: Host, notes: Notes, answered: () => void) {
     this.#raft = raft;
     this.#host = host;
@@ -52,7 +54,7 @@ export class Notifier {
     this.#done(commitIndex);
   }
 
-  /** The leader falls asleep. Without the note, each life of its object would have the deliverer look at all logs. */
+  /** The notes of a leader that falls asleep. Without them, each instance would make the deliverer look at all logs. */
   sleep(): Notes {
     return { isHeard: this.#heard === this.#raft.state.commitIndex };
   }
@@ -73,7 +75,7 @@ export class Notifier {
     if (isRemoval || this.#isWatched !== true || this.#lookIndex !== null) this.#lookIndex = index;
   }
 
-  /** Called in each group. */
+  /** Called in each cycle. */
   review(): void {
     const { role, currentTerm } = this.#raft.state;
     if (role.name !== "leader") this.#term = 0;

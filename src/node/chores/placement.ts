@@ -5,7 +5,7 @@ import type { HandOver } from "../../transport/status.ts";
 import type { NodeOptions } from "../options.ts";
 import { Writers } from "./writers.ts";
 
-/** Entries that a successor may lack. A hand-over waits while it catches up. */
+/** The most entries that a successor may lack. A hand-over waits while it catches up. */
 const lagMax = 64;
 
 /** Moves leadership to the writers: to a member near which most appends enter, clearly and steadily. */

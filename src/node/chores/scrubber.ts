@@ -7,19 +7,19 @@ import { hasLostRecords } from "../../storage/row.ts";
 import type { QueryRequest } from "../../transport/protocol.ts";
 import type { Host } from "../host.ts";
 
-/** Rows that are checked at a time … */
+/** The most rows of one check. */
 const rowsMax = 16;
-/** … unless they have more bytes of data. One row always is. */
+/** The most bytes of data in one check. A check has at least one row. */
 const bytesMax = 65_536;
-/** Rows of the first check after a sleep. Most wakes are for one request, and rows read are billed. */
+/** The rows of the first check after a sleep. Most wakes are for one request, and rows read are billed. */
 const rowsAfterSleep = 3;
-/** How often, in heartbeats. */
+/** The time between two checks, in heartbeats. */
 const everyHeartbeats = 2;
 /** How long another member may take to give its copy of a row, ms. */
 const copyTimeoutMs = 5_000;
-/** When the others are asked again for a copy that none of them gave, ms. */
+/** The pause before the members are asked again for a copy that none of them gave, ms. */
 const retryMs = 10_000;
-/** Copies that are asked for at a time. */
+/** The most copies that are asked for at a time. */
 const copiesMax = 8;
 
 interface ScrubberParts {
@@ -27,29 +27,32 @@ interface ScrubberParts {
   readonly storage: Storage;
   readonly host: Pick<Host, "now" | "forward">;
   readonly heartbeatMs: number;
-  /** Runs an input, as a part of a group. */
+  /** Runs an input in a cycle. */
   readonly enter: (input: () => void) => void;
   /** Milliseconds on the clock of `raft`. */
   readonly now: () => number;
 }
 
 /**
- * Checks the committed rows of a node that is awake, a few at a time and again and again, and replaces damaged ones by copies of other
- * members. A committed entry is the same at all of them (Log Matching, paper §5.3).
+ * Checks the committed rows of a node that is awake, a few at a time and repeatedly. It repairs a damaged row with the copy
+ * of another member: a committed entry is the same at all of them (Log Matching, paper §5.3).
  */
 export class Scrubber {
   readonly #parts: ScrubberParts;
   #dueAt = 0;
   #hasSlept: boolean;
-  /** The last row that was checked; null: none in this life of the object … */
+  /** The last row that was checked. Null: this instance has checked none. */
   #checked: Index | null = null;
-  /** … and the last of this round: rows that are written meanwhile don't keep old ones waiting. */
+  /** The last row of this pass. Newer rows wait for the next pass, so they don't delay old ones. */
   #passEnd = toIndex(0);
   /** The damaged rows that are known, and when to ask for copies of them. */
   readonly #damaged = new Map<Index, number>();
-  /** Damaged rows that another member has removed, or their records. So no reader needs them, and they go here too in time. */
+  /**
+   * Damaged rows that another member has removed, or whose records it has. No reader needs them, and this node removes them
+   * later.
+   */
   readonly #needless = new Set<Index>();
-  /** Rows that copies have replaced. */
+  /** How many rows were repaired. */
   repaired = 0;
 
   constructor(parts: ScrubberParts) {
@@ -57,12 +60,12 @@ export class Scrubber {
     this.#hasSlept = parts.raft.state.sleep !== null;
   }
 
-  /** Damaged rows that no copy has replaced yet. */
+  /** How many damaged rows are not repaired yet. */
   get damaged(): number {
     return this.#damaged.size;
   }
 
-  /** A damaged row was found: by a check, or by a reader. */
+  /** Notes a damaged row that a check or a reader has found. */
   found(index: Index): void {
     if (this.#damaged.has(index) || this.#needless.has(index)) return;
     this.#damaged.set(index, 0);
@@ -71,7 +74,7 @@ export class Scrubber {
     console.error(`entry ${index} is damaged here, and needs the copy of another member.${where}`);
   }
 
-  /** What `read` gives. Null if a damaged row is in its way: copies of others will replace it. */
+  /** The result of `read`. Null: it met a damaged row, which will be repaired. */
   readonly intact = <T>(read: () => T): T | null => {
     try {
       return read();
@@ -83,7 +86,7 @@ export class Scrubber {
     }
   };
 
-  /** Called with each group. A node that sleeps reads and asks nothing. */
+  /** Called in each cycle. A node that sleeps reads and asks nothing. */
   review(): void {
     const { sleep, commitIndex } = this.#parts.raft.state;
     if (sleep !== null) this.#hasSlept = true;
@@ -98,7 +101,7 @@ export class Scrubber {
     }
   }
 
-  /** Objects live shortly, so each life begins somewhere else: the time serves as a random number. */
+  /** Checks the next rows. Objects are short-lived, so each instance starts at a random row. The clock is random enough. */
   #check(now: number, commitIndex: Index): void {
     const { storage, host, heartbeatMs } = this.#parts;
     this.#dueAt = now + everyHeartbeats * heartbeatMs;
@@ -136,7 +139,7 @@ export class Scrubber {
     );
   }
 
-  /** `copy`: that of another member; null: it has removed the row. */
+  /** Repairs a row with another member's `copy`. Null: that member has removed the row. */
   #settle(index: Index, copy: Entry | null): void {
     const isRepaired = copy !== null && this.#parts.storage.repair(copy);
     const isNeedless = copy === null || hasLostRecords(copy);

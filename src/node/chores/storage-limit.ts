@@ -9,17 +9,17 @@ import type { Storage } from "../../storage/contract.ts";
 import type { Ballast } from "../../storage/database.ts";
 import type { Notes } from "./notes.ts";
 
-/** The reserve is this part of the storage … */
+/** The reserve's share of the storage. */
 const reserveShare = 0.25;
-/** … but not more than this, bytes. It has room for what is under way, and for all that frees. */
+/** The largest reserve, bytes. It has room for entries under way, and for entries that free storage. */
 const reserveBytesMax = 268_435_456;
 
 /** Once a leader has freed this much, its exhausted peers may have room again, bytes. */
 const reliefBytes = 131_072;
 
 /**
- * Whether the storage of the members has room for an entry, as the leader decides it. The fullest member counts, of those
- * that keep up with the leader: none may come to a point at which it can't even write what makes room.
+ * Decides at the leader whether the members have room for an entry. Among the members that keep up, the fullest one counts:
+ * none may get so full that it can't write the entry that makes room.
  */
 export class StorageLimit {
   /** Measures the storage of this node. */
@@ -29,11 +29,14 @@ export class StorageLimit {
   readonly #raft: Raft;
   readonly #reserveBytes: number;
   readonly #lastResort: LastResort | null;
-  /** Peers that last said that they are exhausted. Their sizes are forgotten in a sleep, but this must not be: they have no reserve. */
+  /**
+   * Peers that last said that they are exhausted. A sleep forgets their sizes, but must keep this, because they have no
+   * reserve.
+   */
   readonly #exhausted: Set<NodeId>;
-  /** What has gone from this storage since the last sleep, while peers were exhausted, bytes. */
+  /** The bytes that this node has freed since its last sleep, while peers were exhausted. */
   #freedBytes = 0;
-  /** The last batch or log had no room. */
+  /** Whether the last batch or log found no room. */
   #isFull = false;
 
   constructor(raft: Raft, storage: Storage, ballast: Ballast | null, bytesMax: number, notes: Notes) {
@@ -55,7 +58,7 @@ export class StorageLimit {
     return Math.max(this.gauge.bytes, this.isExhausted ? this.#exhaustedBytes : 0);
   }
 
-  /** Called after each group of inputs, when all is written. If exhausted also before, because there may be room again. */
+  /** Called after each cycle, when all is written. An exhausted node also calls it before, because there may be room again. */
   review(now: number): void {
     const before = this.gauge.bytes;
     this.gauge.review();
@@ -70,14 +73,14 @@ export class StorageLimit {
     if (this.#raft.state.leader === null) this.#lastResort?.leaderless();
   }
 
-  /** A peer says which size it counts as. */
+  /** Notes the size that a peer reports. */
   heard(peer: NodeId, bytes: number): void {
     if (this.#exhausted.size === 0) this.#freedBytes = 0;
     if (bytes === this.#exhaustedBytes) this.#exhausted.add(peer);
     else this.#exhausted.delete(peer);
   }
 
-  /** The leader falls asleep. Its peers remove the same rows as it did, but only after their last answer. */
+  /** The notes of a leader that falls asleep. Its peers remove the same rows as it did, but only after their last answer. */
   sleep(): Notes {
     if (this.#freedBytes >= reliefBytes) this.#exhausted.clear();
     this.#freedBytes = 0;
@@ -89,7 +92,7 @@ export class StorageLimit {
     return this.mark + 1;
   }
 
-  /** `bytes`: the size of the entry. `logs`: without the entry. */
+  /** Whether there is room for an entry of `bytes`. `logs` are the logs before the entry. */
   takes(entry: LogEntry, bytes: number, logs: LogView): boolean {
     if (makesRoom(entry)) return true;
     const after = this.#usedBytes + bytes;
@@ -104,12 +107,12 @@ export class StorageLimit {
     return this.#usedBytes > this.#limit;
   }
 
-  /** Whether little is left here until records are refused. */
+  /** Whether this node is close to refusing records. */
   get isShort(): boolean {
     return this.bytes > this.mark - this.#reserveBytes;
   }
 
-  /** Once full, it stays so until there is room for more than one batch. */
+  /** The size at which records are refused. A full storage stays full until it has room for more than one batch. */
   get #limit(): number {
     return this.mark - (this.#isFull ? this.#reserveBytes / 8 : 0);
   }
@@ -131,7 +134,7 @@ function makesRoom(entry: LogEntry): boolean {
   return entry.kind === "delete" || (entry.kind === "alter" && entry.trims && entry.batch === null);
 }
 
-/** Whether it brings records, or a new log or document, such as a consumer. */
+/** Whether an entry brings records, or a new log or document, such as a consumer. */
 function isGrowth(entry: LogEntry, logs: LogView): boolean {
   // The ways out of a full cluster stay open: to limit a tenant, and to make another cluster.
   const name = "name" in entry ? entry.name : logs.lifeOf(entry.log)?.name;
@@ -151,7 +154,7 @@ class Gauge {
   #writtenBytes = 0;
   #hasShrunk = false;
 
-  /** It is read again after `stepBytes` were written. */
+  /** The size is read again after `stepBytes` were written. */
   constructor(storage: Pick<Storage, "size">, stepBytes: number) {
     this.#storage = storage;
     this.#stepBytes = stepBytes;
@@ -174,7 +177,7 @@ class Gauge {
     this.#hasShrunk = true;
   }
 
-  /** Called after each group of inputs, once all is written. */
+  /** Called after each cycle, when all is written. */
   review(): void {
     if (!this.#hasShrunk && this.#writtenBytes < this.#stepBytes) return;
     this.#readBytes = this.#storage.size();
@@ -183,28 +186,28 @@ class Gauge {
   }
 }
 
-/** The ballast is about this part of the data … */
+/** The ballast's approximate size, as a share of the data. */
 const ballastShare = 1 / 8;
-/** … but at least this, bytes … */
+/** The smallest ballast, bytes. */
 const ballastBytesMin = 131_072;
-/** … and twice the data, up to this size: the batch that passes the platform's limit can have 1 MiB, and the ballast must free more. */
+/** Up to this size the ballast is twice the data, bytes. It must free more than the last batch took, which can be 1 MiB. */
 const batchRoomBytes = 2_097_152;
-/** … and at most what a leader can have under way. */
+/** The largest ballast, bytes: as much as a leader can have under way. */
 const ballastBytesMax = 16_777_216;
 
 /** How often a node without ballast tries whether the platform has room again, ms. */
 const retryMs = 60_000;
 
 /**
- * Keeps a node working if the platform's storage ends before `STORAGE_MAX_BYTES`. The node then drops its ballast, and counts as full
- * until it can take it again.
+ * Keeps a node working if the platform's storage ends before `STORAGE_MAX_BYTES`. The node then drops its ballast, and counts
+ * as full until it can take it again.
  */
 class LastResort {
   readonly #ballast: Ballast;
   readonly #bytesMax: number;
-  /** Null: it was dropped. */
+  /** The size of the ballast. Null: it was dropped. */
   #held: number | null;
-  /** When there was no room last, and the size of the data then; null: not in this life of the object. */
+  /** When the platform last had no room, and the size of the data then. Null: never in this instance. */
   #refused: { readonly at: number; readonly dataBytes: number } | null = null;
   #mustWait: boolean;
 
@@ -221,12 +224,15 @@ class LastResort {
     return this.#held === null;
   }
 
-  /** Without a leader a node writes nothing. So it would never drop its ballast, although the others may need that room to vote. */
+  /**
+   * Without a leader a node writes nothing. So it would never drop its ballast, although the others may need that room to
+   * vote.
+   */
   leaderless(): void {
     if (this.#held !== null) this.#ballast.touch();
   }
 
-  /** Fits the ballast to a storage of this size, in few large steps. True: it has written. */
+  /** Fits the ballast to a storage of this size, in few large steps. True: this has written. */
   review(storageBytes: number, now: number): boolean {
     const dataBytes = storageBytes - (this.#held ?? 0);
     if (this.#mustWait) this.#refused = { at: now, dataBytes };

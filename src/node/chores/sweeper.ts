@@ -10,17 +10,17 @@ import { Looks, type Notes } from "./notes.ts";
 const intervalMs = 1_000;
 
 /**
- * Lets the leader end logs whose time is over, and trim records that retention does not keep: a few logs at a time, in
- * turn, while the cluster is awake. No request depends on it: the leader checks the time of a log at every request.
+ * Lets the leader delete expired logs, and trim records that retention does not keep. It checks a few logs at a time, in
+ * turn, while the cluster is awake. No request depends on it: the leader checks a log's expiry at every request.
  */
 export class Sweeper {
   readonly #raft: Raft;
   readonly #storage: Storage;
   readonly #looks: Looks;
   #dueAt = 0;
-  /** The last entry that was checked … */
+  /** The last entry that was checked. */
   #lastIndex: Index;
-  /** … and the end of the log when this cycle began. */
+  /** The end of the log when this pass began. */
   #passEnd: Index;
 
   constructor(raft: Raft, storage: Storage, notes: Notes) {
@@ -30,7 +30,7 @@ export class Sweeper {
     [this.#lastIndex, this.#passEnd] = notes.sweeper ?? [toIndex(0), toIndex(0)];
   }
 
-  /** The leader falls asleep. Without the note, each life of its object would check the same first logs. */
+  /** The notes of a leader that falls asleep. Without them, each instance would check the same first logs. */
   sleep(): Notes {
     return { sweeper: [this.#lastIndex, this.#passEnd], sweeperLookedTo: this.#looks.sleep() };
   }
@@ -45,8 +45,8 @@ export class Sweeper {
   }
 
   /**
-   * `now` is on the clock of consensus, `wallNow` in ms since the epoch. Passes entries to `write`, one after the
-   * other; false: the leader accepts no more.
+   * Checks the next logs, and passes their entries to `write`, which returns false if the leader accepts no more. `now` is on
+   * the clock of consensus, `wallNow` in ms since the epoch.
    */
   review(now: number, wallNow: number, write: (entry: LogEntry) => boolean): void {
     const { role, lastIndex, sleep } = this.#raft.state;
@@ -69,7 +69,7 @@ export class Sweeper {
     if (page.length < logsMax) this.#lastIndex = this.#passEnd;
   }
 
-  /** Later changes have their turn in the next cycle, so that busy logs do not keep quiet ones waiting. */
+  /** Begins a pass. Later changes wait for the next one, so that busy logs do not delay quiet ones. */
   #begin(lastIndex: Index): void {
     this.#lastIndex = toIndex(0);
     this.#passEnd = lastIndex;

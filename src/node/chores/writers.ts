@@ -4,13 +4,13 @@ import type { NodeId } from "../../raft/types.ts";
 export interface WriterOptions {
   /** Appends are counted in windows of this length, ms. */
   readonly windowMs: number;
-  /** For this many windows in a row, one member must have … */
+  /** How many windows in a row one member must carry. */
   readonly windows: number;
-  /** … more than this share of the appends, at least a half: then no two members can take turns. */
+  /** A member carries a window if it has more than this share of the appends. At least 0.5, so that two can't take turns. */
   readonly share: number;
   /** A window with fewer appends does not count. */
   readonly appendsMin: number;
-  /** No move before this time, ms, so that leadership does not move back at once. */
+  /** The time before the first move, ms. It keeps leadership from moving back at once. */
   readonly coolDownMs: number;
 }
 

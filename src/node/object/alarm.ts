@@ -6,30 +6,29 @@
 export class Alarm {
   readonly #set: (at: number) => void;
   readonly #lostAfterMs: number;
-  /** When it rings, ms since the epoch; null: it is not set. */
+  /** When the alarm rings, ms since the epoch; null: it is not set. */
   #at: number | null = null;
 
-  /** `lostAfterMs`: how late it may be before it counts as lost. */
   constructor(set: (at: number) => void, lostAfterMs: number) {
     this.#set = set;
     this.#lostAfterMs = lostAfterMs;
   }
 
-  /** An earlier instance of the object has set it to ring at `at`; null: none has. */
+  /** Notes the alarm that an earlier instance of the object has set. Null: there is none. */
   loaded(at: number | null): void {
     this.#at = at;
   }
 
-  /** It rings now, and is not set any more. */
+  /** The alarm has rung, so it is not set any more. */
   rang(): void {
     this.#at = null;
   }
 
-  /** Makes sure that it rings at `at` or before. */
+  /** Makes sure that the alarm rings at `at` or before. */
   ensure(at: number, now: number): void {
     const isLost = this.#at !== null && now - this.#at > this.#lostAfterMs;
     if (this.#at !== null && !isLost && this.#at <= at) return;
-    // Rounded up: a moment too early, nothing would be due.
+    // The time is rounded up: a moment earlier, nothing would be due.
     this.#at = Math.ceil(Math.max(at, now));
     this.#set(this.#at);
   }

@@ -2,7 +2,7 @@ import type { Deletion } from "../../transport/calls.ts";
 
 const KEY = "deletion";
 
-/** When a node tries again that could not ask, or could not empty the archive, ms. */
+/** The pause after a node could not ask the catalogue, or could not empty the archive, ms. */
 const retryMs = 600_000;
 
 /** What the deletion of a cluster needs from a node's object. */
@@ -10,15 +10,16 @@ interface DeletableParts {
   readonly storage: DurableObjectStorage;
   /** The bucket that the cluster may have records in; null: there is none. */
   readonly bucket: R2Bucket | null;
-  /** What the names of the cluster's objects in the bucket begin with. */
+  /** The prefix of the cluster's objects in the bucket. */
   readonly archivePrefix: (cluster: string) => string;
-  /** Asks the catalogue. If it is time to erase the cluster, that is decided by this. Null: it does not know the cluster. */
+  /** Asks the catalogue. If the time to erase the cluster has come, this call decides it. Null: the cluster is not listed. */
   readonly askCatalogue: (cluster: string) => Promise<Deletion | null>;
 }
 
 /**
- * Whether the cluster of a node is deleted, beside all else that the node stores. The object of a deleted node serves nothing, and
- * erases itself when its time has come, if the catalogue still says so: a node may have missed that its cluster was taken back.
+ * Stores whether the node's cluster is deleted, apart from the node's other data. The object of a deleted node serves
+ * nothing. It erases itself when its time has come, but asks the catalogue first: it may have missed that the deletion was
+ * undone.
  */
 export class Deletable {
   readonly #parts: DeletableParts;
@@ -33,7 +34,7 @@ export class Deletable {
     return this.#known !== null && this.#known.eraseAt !== null;
   }
 
-  /** Resolves once it is durable. True: the object must start again, because it serves no more, or serves again. */
+  /** Stores a deletion or its end durably. True: the object must restart, because it stops serving, or serves again. */
   async learn(deletion: Deletion): Promise<boolean> {
     const { storage } = this.#parts;
     if (deletion.version <= (this.#known?.version ?? 0)) return false;
@@ -46,7 +47,10 @@ export class Deletable {
     return this.isDeleted !== wasDeleted;
   }
 
-  /** The alarm rang, and the cluster is deleted: if it is time, erases the archive of the cluster, and all that the node holds. As `learn`. */
+  /**
+   * Handles the alarm of a deleted cluster. If it is time, erases the cluster's archive and the node's data. Returns as
+   * `learn`.
+   */
   async rang(): Promise<boolean> {
     const { storage } = this.#parts;
     const { cluster = "", eraseAt } = this.#known ?? {};
@@ -56,7 +60,7 @@ export class Deletable {
     }
     const truth = await this.#ask(cluster);
     if (truth?.isErased === true && (await this.#empty(cluster))) {
-      // The alarm goes with the data, never before it: only the alarm comes back to data that was left.
+      // The alarm must not go before the data: only the alarm would erase data that was left.
       await storage.deleteAll();
       return false;
     }
@@ -64,7 +68,7 @@ export class Deletable {
     return truth !== null && !truth.isErased && this.learn(truth);
   }
 
-  /** Null if there is no answer now. */
+  /** Asks the catalogue. Null: there is no answer now. */
   async #ask(cluster: string): Promise<Deletion | null> {
     try {
       return await this.#parts.askCatalogue(cluster);

@@ -28,18 +28,21 @@ import type { SocketFace } from "./socket-face.ts";
 const alarmLostAfterMs = 2_000;
 
 /**
- * The objects whose last life ended because their database was full. They could not store that. One that starts again in another
- * isolate fails once more, and is noted there.
+ * The objects whose last instance ended because their database was full. They could not store that. If an object restarts in
+ * another isolate, it fails once more, and is noted there.
  */
 const endedFull = new Set<string>();
 
-/** The ids of the objects that a limit of the account has stopped. They can't store that, but their isolate usually outlives them. */
+/**
+ * The ids of the objects that a limit of the account has stopped. They can't store that, but their isolate usually outlives
+ * them.
+ */
 const stoppedByLimit = new Set<string>();
 
 export interface NodeEnv extends Partial<NodeVars> {
   readonly NODES: DurableObjectNamespace;
   readonly DELIVERERS: DurableObjectNamespace;
-  /** Without it there is no archive. */
+  /** The bucket of the archive, if there is one. */
   readonly ARCHIVE?: R2Bucket;
   readonly LOCAL?: string;
   readonly TRACE?: string;
@@ -90,11 +93,11 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     this.#node = new Node(host, options);
     this.#host = host;
     this.#openSockets = () => this.openSockets(this.#node, host, (run) => this.#run(run));
-    // They outlived the memory of the object. No event comes before they are served again.
+    // These sockets outlived the object's memory. Events must wait until they are served again.
     if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#socketFace());
   }
 
-  /** What serves the node's sockets. `guard` wraps what enters the node. */
+  /** Opens what serves the node's sockets. `guard` wraps what enters the node. */
   protected abstract openSockets(
     node: Node,
     host: Host,
@@ -125,7 +128,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     }
   }
 
-  /** If it throws, the object was dropped, and the platform rings again. */
+  /** If this throws, the object is dropped, and the platform rings again. */
   override async alarm(): Promise<void> {
     if (this.#deletable.isDeleted) return this.#restartAfter(this.#deletable.rang());
     this.#alarm.rang();
@@ -173,14 +176,14 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return this.#run(() => sockets.open(request));
   }
 
-  /** Loaded with the first socket, because most nodes have none and start faster without. */
+  /** Loads the code for sockets at the first one, because most nodes have none and start faster without it. */
   async #socketFace(): Promise<SocketFace> {
     this.#opening ??= this.#openSockets();
     this.#sockets = await this.#opening;
     return this.#sockets;
   }
 
-  /** Throws the platform's error while the limit lasts. Otherwise a node that can read, but not write, would seem well. */
+  /** Throws the platform's error while the limit lasts. Otherwise a node that can read, but not write, would seem healthy. */
   #probeLimit(): void {
     const id = this.ctx.id.toString();
     if (!stoppedByLimit.has(id)) return;
@@ -191,7 +194,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   #status(): Status | null {
     this.#probeLimit();
-    // On this machine, a process that is killed may have stored entries without the alarm. Maybe nobody asks for more than this.
+    // A local process that was killed may have stored entries without the alarm. A status may be the only request that
+    // follows.
     this.#run(() => this.#node.keepAlarm());
     const status = this.#node.status();
     if (status === null) return null;
@@ -239,13 +243,13 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return Response.json(this.#run(() => this.#node.prepare(sent)));
   }
 
-  /** The caller asks again if the object starts again. */
+  /** Learns of a deletion. If the object restarts, the caller asks again. */
   async #learn(deletion: Deletion): Promise<Response> {
     await this.#restartAfter(this.#deletable.learn(deletion));
     return new Response(null);
   }
 
-  /** So that nothing is left of what it was doing, the object starts again if the cluster was deleted, or taken back. */
+  /** Restarts the object if its cluster was deleted or undeleted, so that none of its work continues. */
   async #restartAfter(learning: Promise<boolean>): Promise<void> {
     if (await learning) this.ctx.abort("the cluster was deleted, or taken back");
   }
@@ -257,8 +261,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   /**
-   * After an exception, memory and disk may differ. So the object is dropped, waiting callers learn that their outcome
-   * is unknown, and the next event starts a new object from storage.
+   * Runs an event at the node. After an exception, memory and disk may differ. So the object is dropped, waiting callers
+   * learn that their outcome is unknown, and the next event starts a new instance from storage.
    */
   #run<T>(body: () => T): T {
     try {

@@ -22,7 +22,7 @@ export interface ObjectParts {
   readonly counters: ObjectCounters;
   readonly nodes: DurableObjectNamespace;
   readonly deliverers: DurableObjectNamespace;
-  /** For archived records; null: there is no archive. */
+  /** The bucket of the archive. Null: there is none. */
   readonly bucket: R2Bucket | null;
   /** Resolves once all writes so far are durable. */
   sync(): Promise<void>;
@@ -35,12 +35,12 @@ export interface ObjectParts {
   guard(run: () => void): void;
 }
 
-/** How long the timer of the deadlines may keep an idle object awake, ms. */
+/** How long the timer of the deadlines may keep an object without work in memory, ms. */
 const lingerMs = 100;
 
 /**
- * What the names of a cluster's objects in the archive begin with. Ids of another deployment's objects differ, so two can share a
- * bucket, even if both have a cluster of this name.
+ * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two can share a bucket even if
+ * their clusters have the same name.
  */
 export const archivePrefix = (nodes: DurableObjectNamespace, cluster: string): string =>
   `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
@@ -91,7 +91,7 @@ export class ObjectHost implements Host {
       },
       (error: unknown) => {
         this.#links.delete(to);
-        // The peer may be well, and it does no harm if messages come twice.
+        // The peer may be healthy, and it does no harm if messages come twice.
         if (isKept && error instanceof TransportError && error.linkBroke) {
           this.send(to, messages);
           return;
@@ -140,9 +140,9 @@ export class ObjectHost implements Host {
   }
 
   /**
-   * The link for messages is kept until one is lost. Peers call each other in turn, so new links would get ever deeper: see `NewsLink`.
-   * A kept link fails if the peer's object was reset meanwhile. Messages are then sent
-   * again, but the outcome of a request would be unknown, so each request has a link of its own.
+   * The link for messages, which is kept until a message is lost. Peers call each other in turn, so new links would nest ever
+   * deeper: see `NewsLink`. A kept link fails if the peer's object was reset meanwhile. Messages can then be sent again. The
+   * outcome of a request would be unknown, so each request has its own link.
    */
   #keptLink(to: NodeId): NodeLink {
     const link = this.#links.get(to) ?? this.#linkTo(to);

@@ -5,7 +5,7 @@ export interface SocketFace {
   message(socket: WebSocket, message: string | ArrayBuffer): void;
   /** The socket was closed, or is lost. */
   gone(socket: WebSocket): void;
-  /** How many reads wait for news by a socket. */
+  /** How many reads wait on a bell. */
   readonly bells: number;
   /** How many sockets a tenant has. */
   heldBy(tenant: string): number;

@@ -13,22 +13,22 @@ export interface FanOutOptions {
   /** The limits of one page, in records and bytes. It holds at least one batch, even a larger one. */
   readonly pageRecords: number;
   readonly pageBytes: number;
-  /** A round ends once it has sent this many bytes, or up to a page more. Until then nothing of it leaves the memory. */
+  /** A round ends once it has sent this many bytes, or up to a page more. All of them stay in memory until it ends. */
   readonly roundBytes: number;
-  /** A subscriber that has given no credit for this long, while there was something to send, is dropped, ms. */
+  /** How long a subscriber may give no credit while records wait, ms. Then it is dropped. */
   readonly stallMs: number;
 }
 
-/** Pages of one round, at most. */
+/** The most pages of one round. */
 const roundPages = 64;
-/** Between two rounds the runtime has this long for other events, ms, after it has sent the pages of the first. */
+/** The pause between two rounds, ms. It begins once the runtime has sent the pages, and leaves time for other events. */
 const pauseMs = 2;
 /** A round in the turn of a tenant ends once it has cost this much, ms. */
 const turnMs = 2;
 
-/** Pages of so many places are kept from one round to the next. */
+/** The most pages that are kept from one round to the next. */
 const placesMax = 16;
-/** None are kept after a round that sent more bytes than this, because each page keeps the text that was made of it. */
+/** No pages are kept after a round that sent more bytes than this, because each page keeps the text that was made of it. */
 const keptBytesMax = 4_194_304;
 
 /** The pages and bytes that a round has sent so far, and what that has cost. */
@@ -39,13 +39,14 @@ interface Sent {
 }
 
 /**
- * All subscribers of logs at one node. Those that are due get a page each, which is read once for all at the same place.
+ * Serves all subscribers of logs at one node. Each due subscriber gets a page, which is read once for all at the same
+ * position.
  *
- * They are served in small rounds. A timer starts the next, and rings only once the runtime has sent the pages of the last
- * and served the events that came meanwhile: appends go before tails. So subscribers take what the runtime has left, and
- * if that is little, more records gather for a page.
+ * The work is done in small rounds. A timer starts the next round. It rings only after the runtime has sent the last pages
+ * and served other events, so appends go before tails. Subscribers get the time that is left. If that is little, their pages
+ * grow.
  *
- * Without new records nothing is pending, so an idle object may lose its memory; then its subscribers join again.
+ * Nothing is pending without new records, so the object may lose its memory. Its subscribers then join again.
  */
 export class FanOut {
   readonly #replica: () => Replica | null;
@@ -60,7 +61,7 @@ export class FanOut {
   readonly #ahead = new Set<Subscriber>();
   /** Subscribers that wait for the archive. */
   readonly #fetching = new Set<Subscriber>();
-  /** The readable index up to which they were notified. */
+  /** The readable index up to which subscribers were notified. */
   #toldIndex: Index = toIndex(0);
   /** The pages that were read as of an index, by place. */
   readonly #pages = new Map<string, QueryResult | null>();
@@ -106,7 +107,7 @@ export class FanOut {
     this.#due.add(subscriber);
   }
 
-  /** To be called after every event at this node: more may be committed. */
+  /** Call this after every event at the node: more may be committed. */
   settled(): void {
     const replica = this.#replica();
     const index = replica?.readableIndex ?? null;
@@ -117,10 +118,7 @@ export class FanOut {
     this.#goOn();
   }
 
-  /**
-   * Makes the subscribers of changed logs due (null: any log may have changed), and those that waited for a later
-   * index.
-   */
+  /** Makes subscribers due if their log changed, or if they waited for a later index. `changed` is null if any log may have. */
   #wake(changed: readonly LogId[] | null): void {
     for (const log of changed ?? this.#byLog.keys()) {
       // A subscriber that waits for its tenant's turn gets the news then. To move it again would be work that no tenant pays for.
@@ -146,7 +144,7 @@ export class FanOut {
     this.#goOn();
   }
 
-  /** Returns the number of pages. A subscriber that needs another one is due after those that got none. */
+  /** Runs a round, and returns the number of pages sent. A subscriber that needs another page goes to the end of the queue. */
   #round(due: Set<Subscriber>, replica: Replica, index: Index): number {
     if (index !== this.#pagesIndex || this.#pages.size > placesMax) this.#pages.clear();
     this.#pagesIndex = index;
@@ -196,7 +194,7 @@ export class FanOut {
     return paced;
   }
 
-  /** The timer rings late if the runtime is still at work on the last round, or on other events. */
+  /** Pauses. The timer rings late if the runtime is still busy with the last round, or with other events. */
   #wait(ms: number): void {
     this.#isWaiting = true;
     this.#host.after(ms, () => {
@@ -206,7 +204,7 @@ export class FanOut {
     });
   }
 
-  /** Whether it may be sent a page now. */
+  /** Whether a subscriber may be sent a page now. */
   #mayRead(subscriber: Subscriber, replica: Replica, index: Index): boolean {
     const { position } = subscriber;
     const isAhead = position.minIndex > index;
@@ -217,9 +215,7 @@ export class FanOut {
     return false;
   }
 
-  /**
-   * The time without credit is checked only when there is news for the subscriber, so no timer keeps the object awake.
-   */
+  /** Notes that a subscriber lacks credit, or drops it. This runs only when it has news, so no timer keeps the object awake. */
   #stall(subscriber: Subscriber): void {
     const { position } = subscriber;
     const now = this.#host.now();
@@ -242,7 +238,7 @@ export class FanOut {
     return page;
   }
 
-  /** The next records of a subscriber are archived. It is due again once they are here. */
+  /** Fetches the archived records that a subscriber needs next. It is due again once they are cached. */
   #fetch(subscriber: Subscriber, replica: Replica, missing: PartsMissing): void {
     if (this.#fetching.has(subscriber)) return;
     this.#fetching.add(subscriber);
@@ -275,7 +271,7 @@ export class FanOut {
       sent.bytes += bytes;
       subscriber.move({ ...position, credit: position.credit - bytes, next: result.next, stalledAt: null });
     }
-    // It may have left just now, and others with it, if its connection was lost or ended.
+    // The subscriber may have left just now, with all others on its connection, if that was lost or closed.
     if (!this.#isHere(subscriber)) return;
     if (isEnd(result)) this.#end(subscriber, { kind: "closed" });
     else if (hasRecords && !result.complete) this.#due.add(subscriber);

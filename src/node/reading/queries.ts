@@ -30,21 +30,21 @@ import { PartCache } from "../archive/part-cache.ts";
 import { lost, PartsMissing, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
 
-/** Names that are looked through for one answer. Meanwhile the node does nothing else. */
+/** The most names that one answer scans. Meanwhile the node does nothing else. */
 const SCANNED_MAX = 2_000;
 
-/** Logs in one answer, for the same reason. */
+/** The most logs in one answer, for the same reason. */
 const LOGS_MAX = 200;
 
-/** Forks of one log that are looked at: the newest. */
+/** The most forks of one log that are listed. The newest ones count. */
 const FORKS_MAX = 1_000;
 
-/** For nodes without an archive. */
+/** The cache of a node without an archive. */
 const emptyCache = new PartCache(null);
 
 /**
- * Answers a query from a node's own rows, and from parts of volumes in the cache, as of `upTo`. `PartsMissing` if more parts must be
- * fetched first. Throws `StorageError` if this copy is damaged.
+ * Answers a query as of `upTo`, from the node's rows and cached parts of volumes. Returns `PartsMissing` if more parts must
+ * be fetched first. Throws `StorageError` if this copy is damaged.
  */
 export function resultOf(
   query: Query,
@@ -89,7 +89,7 @@ export function evaluate(query: Query, storage: Storage, upTo: Index, cache = em
   }
 }
 
-/** A life as its readers see it: while it is brought back, it begins after its last gap. */
+/** A life as its readers see it: during a restore, it begins after its last gap. */
 function asSeen(life: Life): Life {
   const denseFrom = life.state.restored?.denseFrom ?? null;
   if (denseFrom === null || denseFrom <= life.state.earliest) return life;
@@ -115,7 +115,7 @@ function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Readin
   return { kind: "archived", entries, next: toSeq(endOf(entries.map(toStoredBatch)) ?? until) };
 }
 
-/** No results for a log that does not exist, or is still being restored. */
+/** The ends of a log. Empty if the log is deleted, or is still being restored. */
 function endsOf({ life, tail }: LogHead): readonly LogEnds[] {
   if (life.deleted || isIncomplete(life)) return [];
   const { id: log, name, state } = life;
@@ -166,10 +166,13 @@ function page(query: PageQuery, life: Life, reading: Reading): Page {
   return { kind: "page", log, ...positions, batches, state, timestamp };
 }
 
-/** The records of an exported page. Each line repeats its producer, so it can be hundreds of times as large as its record. */
+/**
+ * The most records of an exported page. Each line repeats its producer, so it can be hundreds of times as large as its
+ * record.
+ */
 const exportedRecordsMax = 5_000;
 
-/** Reads from one life at a time: for a fork, first from its source. */
+/** A page of an export. It reads one life at a time: for a fork, its source first. */
 function exported(query: ExportQuery, life: Life, reading: Reading): Exported {
   const { view } = reading;
   const { id: log, state } = life;
@@ -261,7 +264,7 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], room: PageBound
   return batches;
 }
 
-/** A row is found by its columns. If those are damaged, a reader must not take the gap for the log. Throws `StorageError`. */
+/** Throws `StorageError` at a gap. A row with damaged columns is not found, and a reader must not skip its records. */
 function requireDense(log: LogId, from: number, batches: readonly StoredBatch[]): void {
   let next = from;
   for (const { start, count } of batches) {

@@ -6,7 +6,7 @@ import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
 import { bytesRoom, type Storage, takeWithin } from "../../storage/contract.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 
-/** Bytes of entries kept in memory. A peer that is further behind is served from storage. */
+/** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
 const bytesMax = 1_048_576;
 
 /**
@@ -77,18 +77,18 @@ function newestWithin(entries: readonly Entry[], limit: number): Entry[] {
   return entries.slice(cut + 1);
 }
 
-/** Logs, and producers, that are remembered. Beyond that it begins again. */
+/** The most logs, or producers, that are remembered. Beyond that all are forgotten. */
 const rememberedMax = 2_000;
 
 /**
- * The logs after all entries of the leader, for its decisions. What the last decisions needed is remembered, so that most
- * appends read no rows. That is right as long as this node leads: then only its own decisions change a log. All else is read
- * from the rows, which stay the truth.
+ * The logs after all entries of the leader, for its decisions. It remembers what the last decisions needed, so most appends
+ * read no rows. That stays true while this node leads, because only its own decisions change a log then. Everything else is
+ * read from the rows.
  */
 export class RecentLogs implements LogView {
   readonly #raft: Raft;
   readonly #storage: Storage;
-  /** The term in which it was learned. A node leads a term only once. */
+  /** The term of what is remembered. A node leads a term only once. */
   #term: Term = 0;
   readonly #lives = new Map<string, Life>();
   readonly #tails = new Map<LogId, Tail>();
@@ -165,7 +165,7 @@ export class RecentLogs implements LogView {
       this.#batches.delete(keyOf(entry.log, entry.producer.id));
   }
 
-  /** Rows were removed, or changed by other means. */
+  /** Call this when rows were removed, or changed by other means. */
   forget(): void {
     this.#lives.clear();
     this.#tails.clear();

@@ -10,9 +10,9 @@ import type { PartsMissing } from "../archive/reading.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 import { resultOf } from "./queries.ts";
 
-/** Reads that a member can serve at once from its own rows. */
+/** Serves reads at once, from the node's own rows. */
 export class Replica {
-  /** Shares the node's time between those who read here. */
+  /** Shares the node's time between its readers. */
   readonly pace: Pace;
   readonly #raft: Raft;
   readonly #storage: Storage;
@@ -27,15 +27,15 @@ export class Replica {
     this.#scrubber = scrubber;
   }
 
-  /** Whether it was removed, and so does not learn of new commits. */
+  /** Whether the node was removed, and so does not learn of new commits. */
   get isOut(): boolean {
     const { role, configuration, id, isRemoved } = this.#raft.state;
     return isRemoved || (role.name !== "leader" && !isMember(configuration, id));
   }
 
   /**
-   * All up to this index is committed and can be read. Null if the node has just started and knows no commit yet (there
-   * is always more than the snapshot, because compaction leaves the last entries), or if it holds half of a snapshot.
+   * The last committed index that can be read. Null: the node has half of a snapshot, or has just started and knows no commit
+   * yet. A known commit always lies after the snapshot, because compaction leaves the last entries.
    */
   get readableIndex(): Index | null {
     const { commitIndex, snapshot } = this.#raft.state;
@@ -48,9 +48,7 @@ export class Replica {
     return after < this.#raft.state.snapshot.index ? null : this.#storage.touched(after, upTo);
   }
 
-  /**
-   * Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log.
-   */
+  /** Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log. */
   hasNews({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const view = this.#storage.view(upTo);
     const life = view.life(name);
@@ -64,8 +62,8 @@ export class Replica {
   }
 
   /**
-   * Answers a query from the rows here, and from parts of volumes in the cache, as of `upTo`, a readable index. Null if this copy is
-   * damaged, which concerns only this query. If parts of volumes are missing, `fetch` them first.
+   * Answers a query as of the readable index `upTo`, from rows and cached parts of volumes. Null: this copy is damaged, which
+   * fails only this query. If parts are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
     return this.#scrubber.intact(() => resultOf(query, this.#storage, upTo, this.#cache));
@@ -88,7 +86,7 @@ export interface TailPosition {
   readonly credit: number;
   /** The log can be read here only once this index is committed here. */
   readonly minIndex: Index;
-  /** Since when something waits for its credit, ms since the epoch; null: nothing does. */
+  /** Since when a record waits for its credit, ms since the epoch; null: nothing does. */
   readonly stalledAt: number | null;
 }
 
@@ -99,14 +97,14 @@ export type TailEnd =
   | { readonly kind: "deleted" }
   /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
   | { readonly kind: "trimmed"; readonly earliest: Seq }
-  /** It had no credit for too long. */
+  /** The tail had no credit for too long. */
   | { readonly kind: "dropped" }
   /** This node's copy is damaged. Another node's copy may be intact. */
   | { readonly kind: "unreadable" };
 
 /** A reader that follows a log. */
 export interface Subscriber {
-  /** Whose share of the node's time it takes. */
+  /** The tenant whose share of the node's time the subscriber uses. */
   readonly tenant: string;
   readonly position: TailPosition;
   /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */

@@ -27,15 +27,15 @@ import type { Ticket, Waiting } from "./waiting.ts";
 /** A request on its way through this node. */
 export interface RequestContext {
   readonly ticket: Ticket;
-  /** How long it may still take, ms. */
+  /** How long the request may still take, ms. */
   readonly timeoutMs: number;
   /** The end of this node's log when the request was first served. */
   readonly seenIndex: Index;
-  /** Whether this node may hand it on to the leader. A request from a peer is not handed on again. */
+  /** Whether this node may hand the request on to the leader. A request from a peer is not handed on again. */
   readonly mayHandOn: boolean;
 }
 
-/** An append that waits for others which it can share an entry with. */
+/** An append that waits for others, to share an entry with them. */
 interface JoiningAppend {
   readonly command: AppendCommand;
   readonly caller: Caller;
@@ -43,14 +43,14 @@ interface JoiningAppend {
 
 /** A request for a command. */
 export interface Caller {
-  /** Near which member it entered; null: that is not known. */
+  /** The member near which the request entered. Null: not known. */
   readonly near: NodeId | null;
   /** The limits of its tenant. */
   readonly quotas: readonly Quota[];
   readonly ticket: Ticket;
 }
 
-/** The parts of the member that requests go through. */
+/** The parts of the node that requests go through. */
 export interface MemberParts {
   readonly host: Host;
   readonly storage: Storage;
@@ -66,17 +66,17 @@ export interface MemberParts {
   readonly counters: NodeCounters;
   /** The logs after all entries of the leader. */
   readonly logs: RecentLogs;
-  /** Appends of the group at hand that are not decided yet. */
+  /** The appends of the current cycle that are not decided yet. */
   readonly joining: JoiningAppend[];
-  /** Runs an input in the next group. */
+  /** Runs an input in the next cycle. */
   readonly enter: (input: () => void) => void;
-  /** Writes what consensus asks for, so that it can go on. */
+  /** Writes what consensus asks for, so that it can continue. */
   readonly write: () => void;
   /** Milliseconds on the clock of `raft`. */
   readonly now: () => number;
 }
 
-/** The request failed here. */
+/** The answer to a request that failed at this node. */
 export const failure = ({ raft }: MemberParts, reason: FailureReason): Failure => ({
   kind: "failure",
   reason,
@@ -138,7 +138,7 @@ export function handOn(
   });
 }
 
-/** If an entry of another term is in its place, it can never be committed, so nothing has happened. */
+/** Answers once an entry is committed. If an entry of another term takes its place, the request has not happened. */
 export function awaitEntry(
   parts: MemberParts,
   index: Index,
@@ -155,7 +155,7 @@ export function awaitEntry(
 }
 
 /**
- * Runs `then` once all up to `atLeast` is committed, and a majority has confirmed that this node leads. `asker`: see
+ * Runs `then` once the log up to `atLeast` is committed, and a majority has confirmed that this node leads. `asker`: see
  * `Raft.read`.
  */
 export function confirm(

@@ -8,11 +8,11 @@ const overheadBytes = 256;
 
 type Limits = Pick<NodeOptions, "requestsMax" | "readersMax" | "uncommittedBytesMax">;
 
-/** An admitted request. Each of the two is called once. */
+/** An admitted request. Each method is called once. */
 interface Admitted {
-  /** Its turn has come. */
+  /** The request's turn has come. */
   served(): void;
-  /** It was answered. */
+  /** The request was answered. */
   answered(): void;
 }
 
@@ -27,7 +27,7 @@ export class Load {
     this.#limits = limits;
     this.#requests = new Shares(limits.requestsMax);
     this.#readers = new Shares(limits.readersMax);
-    // All tenants together stay below the bound of consensus, which does not know them.
+    // All tenants together stay below the bound of consensus, which does not know tenants.
     this.#bytes = new Shares(limits.uncommittedBytesMax / 2);
   }
 
@@ -36,7 +36,7 @@ export class Load {
     return this.#requests.total;
   }
 
-  /** The reads among them. */
+  /** The reads among these requests. */
   get readers(): number {
     return this.#readers.total;
   }
@@ -73,7 +73,7 @@ export class Load {
     this.#requests.take(tenant, 1);
     this.#readers.take(tenant, readers);
     this.#bytes.take(tenant, bytes);
-    // A request whose time is over stays in memory until its turn comes.
+    // A request that has timed out stays in memory until its turn comes.
     let isHalfOver = false;
     const over = (): void => {
       if (isHalfOver) this.#bytes.giveBack(tenant, bytes);
@@ -91,7 +91,8 @@ export class Load {
 }
 
 /**
- * Reads may wait for a commit or for the next record. A follower confirms all of its reads with one request at a time.
+ * Whether a request counts as a reader: it may wait for a commit or for the next record. A follower confirms all of its reads
+ * with one request at a time.
  */
 const isReader = ({ kind }: Request): boolean => kind === "query";
 
@@ -102,7 +103,7 @@ export function requestCostMs(request: Request): number {
   return costMs.write + commands * costMs.item + bytesOf(request) * costMs.byteTaken;
 }
 
-/** Requests without commands are small, and bounded by their number. */
+/** The bytes of a request's commands. Other requests are small, and bounded by their number. */
 function bytesOf(request: Request): number {
   if (request.kind === "command") return queuedBytesOf(request.command);
   if (request.kind !== "commands") return 0;

@@ -11,22 +11,22 @@ import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../transp
 import type { Count, Notes } from "../chores/notes.ts";
 import { payloadBytes } from "./load.ts";
 
-/** Names that are counted in one go. Meanwhile the node does nothing else. */
+/** The most names that one step counts. Meanwhile the node does nothing else. */
 const namesMax = 500;
 
 /** What it costs to look at one fork, in rows. */
 const forkRows = 5;
 
-/** Tenants that are remembered. Beyond that it begins again. */
+/** The most tenants that are remembered. Beyond that all are forgotten. */
 const rememberedMax = 10_000;
 
-/** Counts that outlast a sleep: those with the most logs. */
+/** The most counts that outlast a sleep. Prefixes with more logs come first. */
 const notedMax = 500;
 
 /**
- * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds what it proposes, and counts again only
- * before it would refuse. So a count costs no write of its own, and a tenant without limits costs nothing. The counts are right as
- * long as this node leads: then only its own entries change a log.
+ * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds what it proposes, and counts
+ * again only before it would refuse. So a count costs no write of its own, and a tenant without limits costs nothing. The
+ * counts are right as long as this node leads: then only its own entries change a log.
  */
 export class Quotas {
   readonly #raft: Raft;
@@ -35,9 +35,9 @@ export class Quotas {
   readonly #view: LogView;
   readonly #pace: Pace;
   #term: Term;
-  /** By tenant. */
+  /** The stored quotas, by tenant. */
   readonly #stored = new Map<string, readonly Quota[]>();
-  /** By prefix. */
+  /** The usage, by prefix. */
   readonly #counts: Map<string, Count>;
   /** Token buckets, by prefix and rate: how many appends were left, and when. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
@@ -51,7 +51,7 @@ export class Quotas {
     this.#counts = new Map(notes.counts);
   }
 
-  /** The leader falls asleep. */
+  /** The notes of a leader that falls asleep. */
   sleep(): Notes {
     this.#review();
     return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, notedMax) };
@@ -76,7 +76,10 @@ export class Quotas {
       : "counting";
   }
 
-  /** Why an entry must not be proposed. Null: it may, and counts towards the rate. `quotas` come from `of`; `now` never goes back. */
+  /**
+   * Why an entry must not be proposed. Null: it may, and counts towards the rate. `quotas` come from `of`; `now` never goes
+   * back.
+   */
   admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
     const growth = growthOf(entry, this.#view);
     for (const quota of quotas) {
@@ -103,7 +106,7 @@ export class Quotas {
     for (let length = 0; length <= name.length; length += 1) {
       const count = this.#counts.get(name.slice(0, length));
       if (count === undefined) continue;
-      // A new log can free something too: it ends an earlier one whose time is over.
+      // A new log can free something too: it ends an expired one.
       if (entry.kind === "document" ? entry.value === null : entry.kind !== "append")
         count.freedAt = Math.min(count.freedAt, this.#raft.state.lastIndex);
       if (count.upTo === null || name <= count.upTo) add(count, growthOf(entry, this.#view));
@@ -114,7 +117,7 @@ export class Quotas {
   #count(quota: Quota, tenant: string, growth: Usage, seenIndex: Index): boolean {
     if (quota.bytes === null && quota.logs === null) return true;
     const { prefix } = quota;
-    // What is freed after the request came is no reason to count again. Otherwise counting might never end.
+    // Storage that is freed after the request came does not start a new count. Otherwise counting might never end.
     const isInDoubt = (count: Count): boolean =>
       count.upTo === null && count.freedAt <= seenIndex && limitPassed(quota, count, growth) !== null;
     let count = this.#counts.get(prefix);
@@ -142,7 +145,7 @@ function add(count: Count, { logs, bytes }: Usage): void {
   count.bytes += bytes;
 }
 
-/** The limit that growth would pass. A tenant that is beyond a limit can still do all that adds nothing to it. */
+/** The limit that growth would pass. A tenant that is beyond a limit can still do what adds nothing. */
 function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): FailureReason | null {
   if (logs !== null && growth.logs > 0 && used.logs + growth.logs > logs) return "logs-limit";
   return bytes !== null && growth.bytes > 0 && used.bytes + growth.bytes > bytes ? "bytes-limit" : null;

@@ -27,8 +27,8 @@ interface Share {
 }
 
 /**
- * Appends that can join wait for the rest of their group. Any other command is decided after them. Returns why it does not
- * happen, as far as that is known at once.
+ * Serves a command. An append that can join others waits for the rest of its cycle. Any other command is decided after the
+ * waiting appends. Returns the refusal or failure, if that is known at once.
  */
 export function serveCommand(
   parts: MemberParts,
@@ -57,7 +57,7 @@ export function serveCommand(
 const isLate = (parts: MemberParts, command: Command, now: number, beganAt: number): boolean =>
   parts.intact(() => isOvertaken(command, parts.logs, now, beganAt)) ?? false;
 
-/** Decides the appends that wait for each other. Those to one log become one entry, and so one row at each node. */
+/** Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each node. */
 export function serveJoining(parts: MemberParts): void {
   if (parts.joining.length === 0) return;
   for (const appends of jointsOf(parts.joining.splice(0))) {
@@ -71,7 +71,7 @@ export function serveJoining(parts: MemberParts): void {
   }
 }
 
-/** Decides by all entries so far, including uncommitted ones, so the answer waits for those. */
+/** Decides a command on all entries so far. Some may be uncommitted, so the answer waits for their commit. */
 function serveAs(
   parts: MemberParts,
   command: Command,
@@ -126,8 +126,8 @@ function failAll(parts: MemberParts, reason: FailureReason, shares: readonly Sha
 const toAnswer = (outcome: Outcome): Answer => ({ kind: "outcome", outcome });
 
 /**
- * Decides commands in their order. Answers when all have an answer, or at the deadline with what is true of each then.
- * Each step of a restore needs those before it, so none is done after one that was not.
+ * Decides commands in their order. Answers when all have an answer, or at the deadline with what is true of each then. Each
+ * step of a restore needs the earlier ones, so no step runs after one that failed.
  */
 export function serveCommands(
   parts: MemberParts,

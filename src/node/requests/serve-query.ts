@@ -9,15 +9,15 @@ import type { Ticket } from "./waiting.ts";
 type Asked = Carried & QueryRequest;
 
 /**
- * A local read becomes linearizable if this node has not committed its `minIndex`. It then sees all that its client can have seen,
- * and never waits for an index that may not come.
+ * A local read becomes linearizable if this node has not committed its `minIndex`. It then sees all that its client can have
+ * seen, and never waits for an index that may not come.
  */
 export function withConsistency(request: Request, commitIndex: Index): Request {
   const isAhead = request.kind === "query" && request.minIndex > commitIndex;
   return isAhead ? { ...request, consistency: "linearizable" } : request;
 }
 
-/** Any node answers from its own rows, once they reach the index that the request must see. */
+/** Serves a query. Any node answers from its own rows, once they reach the index that the request must see. */
 export function serveQuery(parts: MemberParts, request: Asked, context: RequestContext): void {
   const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
   if (request.consistency === "local") {
@@ -38,7 +38,8 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
 }
 
 /**
- * Half of a snapshot can't be read. One may begin to arrive while a request waits, so this is checked again each time.
+ * Answers once `index` can be read. Half of a snapshot can't be read, and one may arrive during a wait, so each attempt
+ * checks.
  */
 function answerQuery(
   parts: MemberParts,
@@ -94,18 +95,15 @@ function awaitParts(parts: MemberParts, request: Asked, missing: PartsMissing, t
   });
 }
 
-/**
- * Whether to wait: at the end of a log that may grow. If the log now begins later than asked for, the answer comes at
- * once.
- */
+/** Whether a read waits: it does at the end of a log that may grow, unless the log now begins later than asked for. */
 function mayWait({ from, waitMs }: PageQuery, page: Page): boolean {
   const isMissed = from.at === "seq" && from.seq < page.from;
   return waitMs > 0 && page.from === page.tail && !isEnd(page) && !isMissed;
 }
 
 /**
- * Nothing to read yet: reads again from the same place whenever the log changes, until there is something, or until the
- * time is over, with the empty page. Only the first wait sets the timer.
+ * Waits at the end of a log, and reads again whenever the log changes. When the time is over, the answer is the empty page.
+ * Only the first wait sets the timer.
  */
 function awaitTail(
   parts: MemberParts,

@@ -18,9 +18,10 @@ import { serveQuery } from "./serve-query.ts";
 import { Ticket } from "./waiting.ts";
 
 /**
- * Serves a request: this starts its time limit, and `serve` is called when its turn comes. Every answer, also a refusal, waits until the entries that it was decided on are committed in the leader's
- * term. A refusal, which leaves no entry, also waits until a majority has confirmed that this node still led when it
- * decided.
+ * Starts the time limit of a request. Call `serve` when its turn comes.
+ *
+ * Every answer, also a refusal, waits until the entries that it was decided on are committed in the leader's term. A refusal
+ * leaves no entry, so it also waits until a majority has confirmed that this node still led when it decided.
  */
 export function openRequest(
   parts: MemberParts,
@@ -117,18 +118,18 @@ function lacksDate(
   return intact(() => commands.some((command) => isOvertaken(command, logs, now, now - wayMsMax))) ?? false;
 }
 
-/** A sleeping node answers from its own committed rows. */
+/** Whether a request must wake the cluster. A node that is asleep answers local reads from its own committed rows. */
 const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 
-/** The answer says that the hand-over has begun. Whether leadership moves shows in the status. */
+/** Begins a hand-over. The answer says only that. Whether leadership moves shows in the status. */
 function serveTransfer(parts: MemberParts, to: NodeId, ticket: Ticket): void {
   const { raft, placement, host } = parts;
   const begun = to === raft.state.id ? "begun" : placement.handOver(to, "request", parts.now(), host.now());
   ticket.answer(begun === "begun" ? { kind: "transferring" } : failure(parts, begun));
 }
 
-/** A refusal is true only if this node leads, so that is confirmed first. */
+/** Changes the members. A refusal is true only if this node leads, so that is confirmed first. */
 function serveMembers(parts: MemberParts, change: MembersChange, ticket: Ticket): void {
   const begun = parts.raft.changeMembers(change, parts.now());
   const { configuration, configurationIndex, lastIndex } = parts.raft.state;

@@ -11,8 +11,8 @@ import type { NodeCounters } from "../measures.ts";
 import type { Load } from "./load.ts";
 
 /**
- * A request waits for an entry to be committed. `settle` learns whether the entry is still that of `term`; null: that
- * is not known any more.
+ * A request waits for an entry to be committed. `settle` learns whether the entry still has this `term`; null: not known any
+ * more.
  */
 interface EntryWait {
   readonly index: Index;
@@ -35,7 +35,7 @@ interface TailWait {
 /** A read that waits for a majority; `index` is null if this node stopped leading before. */
 type ReadWait = (index: Index | null) => void;
 
-/** All that waits inside one node. Kept in memory, and lost with it. */
+/** Everything that waits in one node. It is kept in memory, and lost with it. */
 export class Waiting {
   readonly #entries = new Set<EntryWait>();
   readonly #commits = new Set<CommitWait>();
@@ -88,7 +88,7 @@ export class Waiting {
     for (const wait of waits) wait(null);
   }
 
-  /** `isOfTerm` says whether the committed entry at an index is that of a term. */
+  /** Ends the waits up to `commitIndex`. `isOfTerm` says whether the committed entry at an index has this term. */
   committed(commitIndex: Index, isOfTerm: (index: Index, term: Term) => boolean | null): void {
     for (const wait of leave(this.#entries, ({ index }) => index <= commitIndex)) {
       wait.settle(isOfTerm(wait.index, wait.term));
@@ -148,7 +148,7 @@ export class Ticket {
   }
 }
 
-/** Notifies all that waits of results: reads, entries, commits, and changes of logs. */
+/** Tells waiting requests of confirmed reads, commits, and changes of logs. */
 export class Settlement {
   readonly #raft: Raft;
   readonly #storage: Storage;
@@ -162,7 +162,7 @@ export class Settlement {
     this.#waiting = waiting;
   }
 
-  /** Called after a group, with the reads that it confirmed. */
+  /** Called after a cycle, with the reads that it confirmed. */
   settle(reads: readonly ConfirmedRead[]): void {
     for (const { context, index } of reads) this.#waiting.confirmRead(context, index);
     const { role, commitIndex } = this.#raft.state;
@@ -191,9 +191,9 @@ interface Parts {
 }
 
 /**
- * Lets a follower hear of commits at once while readers wait there, and costs nothing while there are none. Each answer
- * to the leader says whether there are any. So those that come later are known with the next entry. Only if they wait for
- * what this node holds already, it asks the leader, whose read round tells both sides.
+ * Lets a follower hear of commits at once while readers wait there, and costs nothing while there are none. Each answer to
+ * the leader says whether readers wait, so the leader learns of new ones with the next entry. If they wait for entries that
+ * this node holds already, it asks the leader, whose read round informs both sides.
  */
 export class Readers {
   readonly #parts: Parts;
@@ -201,7 +201,7 @@ export class Readers {
   readonly #timeoutMs: number;
   /** Whether tails follow logs here. */
   #hasTails = false;
-  /** The leader knows that readers wait here. */
+  /** Whether the leader knows that readers wait here. */
   #isTold = false;
 
   constructor(parts: Parts, timeoutMs: number) {
@@ -209,7 +209,7 @@ export class Readers {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** To be called before consensus handles messages, whose answers tell the leader. */
+  /** Call this before consensus handles messages, whose answers tell the leader. */
   report(messages: readonly Message[]): void {
     const { raft, load, waiting } = this.#parts;
     const hasReaders = this.#hasTails || load.readers > 0 || waiting.hasEntries;
@@ -217,13 +217,13 @@ export class Readers {
     if (messages.some(({ type }) => type === "AppendEntries")) this.#isTold = hasReaders;
   }
 
-  /** To be called whenever tails may have come or gone. */
+  /** Call this whenever tails may have come or gone. */
   followed(hasTails: boolean): void {
     this.#hasTails = hasTails;
     this.review();
   }
 
-  /** To be called after each group. */
+  /** Call this after each cycle. */
   review(): void {
     const { raft, host, counters } = this.#parts;
     const { leader, id } = raft.state;
