@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { objectNodes } from "../../src/routing/isolate.ts";
-import * as shortBody from "../../src/transport/calls.ts";
 import { Harness, problem } from "../api/harness.ts";
 
 const free = (what: string) => `Exceeded allowed ${what} in Durable Objects free tier.`;
@@ -20,11 +19,16 @@ function failing(...errors: Error[]): Harness {
 
 const append = (api: Harness) => api.append("a", '{"records":[{"json":1}]}', producer);
 
+// Node lacks the `toBase64` of the Workers runtime.
+Object.assign(Uint8Array.prototype, {
+  toBase64(this: Uint8Array): string {
+    return btoa(String.fromCharCode(...this));
+  },
+});
+
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["Date"], now: midnight - 3_600_000 });
   vi.spyOn(console, "warn").mockReturnValue();
-  // Node lacks the `toBase64` of the Workers runtime.
-  vi.spyOn(shortBody, "inHeaders").mockReturnValue(null);
 });
 
 afterEach(() => {
