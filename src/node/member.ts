@@ -362,7 +362,7 @@ export class Member {
   }
 
   #run(inputs: readonly Input[]): void {
-    const { sleep } = this.raft.state;
+    const { sleepMark } = this.raft.state;
     if (this.#storageLimit.isExhausted) this.#storageLimit.review(this.now());
     for (const input of inputs) input();
     serveJoining(this.#parts);
@@ -373,7 +373,7 @@ export class Member {
     const isBusy = this.#notifier.isTelling || this.#archiving.some((worker) => worker.isBusy);
     this.raft.replicate(this.now(), maySleep && !isBusy && this.#compaction.isDone);
     this.#take(null);
-    this.#compact(sleep !== null && sleep === this.raft.state.sleep);
+    this.#compact(sleepMark !== null && sleepMark === this.raft.state.sleepMark);
   }
 
   /**
@@ -425,8 +425,8 @@ export class Member {
 
   /** Adds the notes to the write of a leader that falls asleep, because it may lose its memory before it wakes. */
   #withNotes(persist: Persist): Write {
-    const { role, sleep } = this.raft.state;
-    if (role.name !== "leader" || sleep === null || persist.sleep === null) return persist;
+    const { role, sleepMark } = this.raft.state;
+    if (role.name !== "leader" || sleepMark === null || persist.sleep === null) return persist;
     const parts = [this.#sweeper, ...this.#archiving, this.#storageLimit, this.#parts.quotas, this.#notifier];
     return { ...persist, notes: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };
   }

@@ -176,7 +176,7 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
     lastTerm,
     snapshotIndex: state.snapshot.index,
     corruptEntries,
-    asleep: state.sleep !== null,
+    asleep: state.sleepMark !== null,
     counters: { alarms, calls, rows },
   };
 }

@@ -44,7 +44,7 @@ export function boot(init: RaftInit, now: number): State {
     listensSince: now,
     electionDeadline: 0,
     isRemoved: hardState.isRemoved === true,
-    sleep: null,
+    sleepMark: null,
     hasReaders: false,
     storageBytes: 0,
     effects: noEffects(),
@@ -79,12 +79,12 @@ export function takeEffects(state: State): Ready {
   return ready;
 }
 
-function persistOf({ effects, currentTerm, votedFor, isRemoved, sleep }: State): Persist | null {
+function persistOf({ effects, currentTerm, votedFor, isRemoved, sleepMark }: State): Persist | null {
   const { hardStateChanged, sleepChanged, truncateFrom, snapshot, append } = effects;
   if (!sleepChanged && !changesLog(effects)) return null;
   return {
     hardState: hardStateChanged ? { currentTerm, votedFor, ...(isRemoved && { isRemoved }) } : null,
-    sleep: sleepChanged ? (sleep ?? "awake") : null,
+    sleep: sleepChanged ? (sleepMark ?? "awake") : null,
     truncateFrom,
     snapshot,
     append,

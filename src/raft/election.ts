@@ -51,7 +51,7 @@ export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: numbe
  */
 export function onRemoved(state: State, { recoveryTerm }: Removed, now: number): void {
   const wasGivenUp = recoveryTerm > state.configuration.recoveryTerm;
-  if (state.role.name === "leader" && state.sleep === null && !wasGivenUp) return;
+  if (state.role.name === "leader" && state.sleepMark === null && !wasGivenUp) return;
   wake(state, now);
   state.isRemoved = true;
   state.effects.hardStateChanged = true;

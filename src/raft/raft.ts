@@ -65,7 +65,7 @@ export class Raft {
    */
   wake(now: number): void {
     const state = this.#state;
-    if (state.sleep !== null) wake(state, now);
+    if (state.sleepMark !== null) wake(state, now);
     else if (state.role.name === "leader") keepAwake(state, state.role, now);
   }
 
@@ -84,9 +84,9 @@ export class Raft {
 
   /** A leader that is awake appends a no-op, so that the entry before it can be compacted. */
   appendNoop(): void {
-    const { role, sleep } = this.#state;
+    const { role, sleepMark } = this.#state;
     this.#expectTaken();
-    if (role.name === "leader" && role.transfer === null && sleep === null) appendNoop(this.#state);
+    if (role.name === "leader" && role.transfer === null && sleepMark === null) appendNoop(this.#state);
   }
 
   /**
@@ -196,8 +196,8 @@ export class Raft {
 
   /** Whether this node leads a cluster that can begin to fall asleep with the next `replicate`. */
   maySleep(now: number): boolean {
-    const { role, sleep } = this.#state;
-    if (role.name !== "leader" || sleep !== null || role.sleepRound !== null) return false;
+    const { role, sleepMark } = this.#state;
+    if (role.name !== "leader" || sleepMark !== null || role.sleepRound !== null) return false;
     // A leader without peers confirms its reads itself, and then nothing keeps it awake.
     settleReads(this.#state, role);
     return maySleep(this.#state, role, now);
@@ -209,8 +209,8 @@ export class Raft {
    */
   replicate(now: number, isHostDone = true): void {
     this.#expectTaken();
-    const { role, sleep } = this.#state;
-    if (role.name === "leader" && sleep === null) replicate(this.#state, role, now, isHostDone);
+    const { role, sleepMark } = this.#state;
+    if (role.name === "leader" && sleepMark === null) replicate(this.#state, role, now, isHostDone);
   }
 
   /** How far this node has written, to be passed to `durable` later. */
@@ -245,13 +245,13 @@ export class Raft {
   }
 
   #expectAwake(): void {
-    invariant(this.#state.sleep === null, "`wake` was not called before a request");
+    invariant(this.#state.sleepMark === null, "`wake` was not called before a request");
   }
 }
 
 function doWhatIsDue(state: State, now: number): void {
   const { role } = state;
-  if (state.sleep !== null) {
+  if (state.sleepMark !== null) {
     // Every tick probes: a leader that has lost its memory does not know when it last did.
     if (role.name === "leader") probeAbsent(state, role, now);
   } else if (role.name !== "leader") {
@@ -271,8 +271,8 @@ function quorumDeadline(state: State, leader: Leader, now: number): number {
 
 /** When something is next due, heartbeats included. Null: never. */
 function dueAt(state: State): number | null {
-  const { sleep, role, options, electionDeadline } = state;
-  if (sleep !== null) return role.name === "leader" ? probesAt(state, role) : null;
+  const { sleepMark, role, options, electionDeadline } = state;
+  if (sleepMark !== null) return role.name === "leader" ? probesAt(state, role) : null;
   if (role.name !== "leader") return canLead(state) ? electionDeadline : null;
   if (role.peers.size === 0) return sleepsAt(state, role);
   const heartbeats = [...role.peers.values()].map(({ sentAt }) => sentAt + options.heartbeatMs);

@@ -42,7 +42,7 @@ export function receive(state: State, message: Message, now: number): void {
     return;
   }
   if (state.role.name === "leader") markPresent(state, state.role, message.from, now);
-  if (state.sleep !== null && disturbs(state.sleep, message)) wake(state, now);
+  if (state.sleepMark !== null && disturbs(state.sleepMark, message)) wake(state, now);
   if (message.term > state.currentTerm && !meetNewerTerm(state, message, now)) return;
   if (message.term < state.currentTerm) answerStale(state, message);
   else dispatch(state, message, now);
@@ -232,7 +232,7 @@ function onAppendEntries(state: State, message: AppendEntries): void {
     term,
     round,
     matchIndex: lastNewIndex,
-    asleep: state.sleep !== null,
+    asleep: state.sleepMark !== null,
     hasReaders: state.hasReaders,
     storageBytes: state.storageBytes,
     format: newestFormat,

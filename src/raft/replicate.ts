@@ -16,7 +16,7 @@ const entriesMax = 1_024;
 export function replicate(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   settleReads(state, leader);
   advanceSleep(state, leader, now, isHostDone);
-  if (state.sleep !== null) return;
+  if (state.sleepMark !== null) return;
   const heartbeatDue = Array.from(leader.peers.values()).some(
     ({ sentAt }) => now - sentAt >= state.options.heartbeatMs,
   );

@@ -120,9 +120,9 @@ function cancelSleep(leader: Leader): void {
 }
 
 export function fallAsleep(state: State, mark: SleepMark): void {
-  if (state.sleep !== null) return;
+  if (state.sleepMark !== null) return;
   invariant(state.commitIndex === mark.index, `not all up to ${mark.index} is committed`);
-  state.sleep = mark;
+  state.sleepMark = mark;
   state.effects.sleepChanged = true;
   // Peers may remove rows while they fall asleep or sleep, and do not report their new size.
   if (state.role.name === "leader")
@@ -132,7 +132,7 @@ export function fallAsleep(state: State, mark: SleepMark): void {
 /** A node that restarts goes on sleeping if its mark has the current term and the log's last index. Any other mark is stale. */
 export function resumeAsleep(state: State, mark: SleepMark, now: number): void {
   if (mark.term !== state.currentTerm || mark.index !== state.lastIndex) return;
-  state.sleep = mark;
+  state.sleepMark = mark;
   state.commitIndex = mark.index;
   state.leader = mark.leader;
   if (mark.leader === state.id) resumeLeader(state, mark, now);
@@ -143,8 +143,8 @@ export function resumeAsleep(state: State, mark: SleepMark, now: number): void {
  * restarts its election timer.
  */
 export function wake(state: State, now: number): void {
-  if (state.sleep === null) return;
-  state.sleep = null;
+  if (state.sleepMark === null) return;
+  state.sleepMark = null;
   state.effects.sleepChanged = true;
   state.listensSince = now;
   const { role } = state;

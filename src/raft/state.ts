@@ -49,7 +49,7 @@ export interface State {
   /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
   isRemoved: boolean;
   /** Set while this node is asleep: nothing is due, and it sends nothing by itself. A leader still probes absent peers. */
-  sleep: SleepMark | null;
+  sleepMark: SleepMark | null;
   /** Readers wait here for commits. Set by the host. */
   hasReaders: boolean;
   /** The size of the storage here, bytes. Set by the host. */

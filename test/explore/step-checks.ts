@@ -6,9 +6,9 @@ export function checkStep(before: NodeState, input: Input, after: NodeState): vo
   const { id, currentTerm, commitIndex, lastIndex } = after.core;
   demand(commitIndex <= lastIndex, () => `node ${id} commits entry ${commitIndex}, which it does not hold`);
   demand(lastIndex === after.written.log.length, () => `node ${id} has a wrong last index`);
-  const { sleep } = after.core;
+  const { sleepMark } = after.core;
   demand(
-    sleep === null || (sleep.index === lastIndex && commitIndex === lastIndex),
+    sleepMark === null || (sleepMark.index === lastIndex && commitIndex === lastIndex),
     () => `node ${id} sleeps with entries after its mark or its commit`,
   );
   if (input.kind === "crash") return;

@@ -37,7 +37,7 @@ function layingToRest(cluster = atWork()): Cluster {
   return cluster;
 }
 
-const isAsleep = (node: TestNode): boolean => node.state.sleep !== null;
+const isAsleep = (node: TestNode): boolean => node.state.sleepMark !== null;
 const whoSleeps = (cluster: Cluster) => cluster.nodes.filter(isAsleep).map(({ id }) => id);
 const markOf = (node: TestNode): SleepMark | null => node.durable.sleepMark;
 const writesOf = (cluster: Cluster) => cluster.nodes.map(({ writes }) => writes.length);
@@ -75,7 +75,7 @@ describe("a cluster without work falls asleep", () => {
       expect(state).toMatchObject({
         lastIndex: 2,
         commitIndex: 2,
-        sleep: { term: 1, leader: 1, index: 2 },
+        sleepMark: { term: 1, leader: 1, index: 2 },
       });
     }
   });
@@ -87,7 +87,7 @@ describe("a cluster without work falls asleep", () => {
     cluster.pass(sleepAfterMs);
     expect(isAsleep(node)).toBe(true);
     work(node);
-    expect(node.state).toMatchObject({ sleep: null, commitIndex: 2 });
+    expect(node.state).toMatchObject({ sleepMark: null, commitIndex: 2 });
   });
 
   test("the leader last, once all have answered that they sleep", () => {
@@ -203,7 +203,7 @@ describe("a cluster sleeps without a member", () => {
     cluster.node(2).crash();
     work(cluster.node(1));
     cluster.pass(20 * electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ commitIndex: 3, sleep: null });
+    expect(cluster.node(1).state).toMatchObject({ commitIndex: 3, sleepMark: null });
   });
 
   test("a leader that dies asleep is replaced at the next request", () => {
@@ -229,7 +229,7 @@ describe("a cluster stays awake", () => {
     const cluster = atWork({ options: { checkQuorum: false } });
     cluster.partition();
     cluster.pass(20 * cluster.options.electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ sleep: null, lastIndex: 2 });
+    expect(cluster.node(1).state).toMatchObject({ sleepMark: null, lastIndex: 2 });
   });
 
   test("while its members change, even if a learner takes longer than the time to sleep", () => {
@@ -386,7 +386,7 @@ describe("a sleeping cluster wakes", () => {
   test("a sleeping leader follows a newer term", () => {
     const cluster = asleep();
     cluster.node(1).step(between(2, 1).in(5).append({}));
-    expect(cluster.node(1).state).toMatchObject({ currentTerm: 5, sleep: null, leader: 2 });
+    expect(cluster.node(1).state).toMatchObject({ currentTerm: 5, sleepMark: null, leader: 2 });
     expect(markOf(cluster.node(1))).toBeNull();
   });
 });
@@ -540,7 +540,7 @@ describe("a restart of a sleeping node", () => {
     cluster.node(1).restart();
     expect(isAsleep(cluster.node(1))).toBe(true);
     cluster.pass(cluster.options.electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ leader: 2, currentTerm: 2, sleep: null });
+    expect(cluster.node(1).state).toMatchObject({ leader: 2, currentTerm: 2, sleepMark: null });
   });
 });
 
@@ -590,7 +590,7 @@ describe("leadership is not resumed once anything was sent", () => {
     const options = { ...defaults, sleepAfterMs };
     const base = { configuration: initialConfiguration(["weur", "weur", "weur"]), index: toIndex(0) };
     const raft = new Raft({ id: 1, options, base, log, random: () => 0, ...stored, ...end }, 0);
-    expect(raft.state).toMatchObject({ role: { name: "follower" }, sleep: null, commitIndex: 0 });
+    expect(raft.state).toMatchObject({ role: { name: "follower" }, sleepMark: null, commitIndex: 0 });
     expect(raft.wakeAt()).not.toBeNull();
   });
 });

@@ -105,8 +105,8 @@ export class Archiver {
 
   /** Begins the next volume, if one is due. */
   review(): void {
-    const { role, sleep, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
-    if (this.#isBusy || role.name !== "leader" || sleep !== null) return;
+    const { role, sleepMark, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
+    if (this.#isBusy || role.name !== "leader" || sleepMark !== null) return;
     if (this.#parts.now() < this.#dueAt || upTo < this.#lastEntry) return;
     const span = this.#next(upTo);
     if (span === null) return;
@@ -207,7 +207,7 @@ export class Archiver {
     const entry = archival(log, volume, storage.view(lastIndex), this.#parts.host.now());
     if (entry === null) return;
     // The cluster may have fallen asleep meanwhile.
-    const isAsleep = raft.state.sleep !== null;
+    const isAsleep = raft.state.sleepMark !== null;
     if (isAsleep) raft.wake(this.#parts.now());
     if (!propose(entry)) {
       this.#end(this.#options.retryMs);

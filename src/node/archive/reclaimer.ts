@@ -50,9 +50,9 @@ export class Reclaimer {
 
   /** Notices trims and deletions, and starts a scan if one is due. */
   review(): void {
-    const { role, sleep, commitIndex } = this.#parts.raft.state;
+    const { role, sleepMark, commitIndex } = this.#parts.raft.state;
     if (role.name !== "leader") this.#seen = null;
-    if (role.name !== "leader" || sleep !== null) return;
+    if (role.name !== "leader" || sleepMark !== null) return;
     this.#seen ??= commitIndex;
     this.#notice(this.#seen);
     const now = this.#parts.now();

@@ -39,9 +39,9 @@ export class Compaction {
    * a tail.
    */
   look(now: number, atOnce: boolean, isShort: boolean): void {
-    const { snapshot, lastIndex, sleep } = this.#raft.state;
+    const { snapshot, lastIndex, sleepMark } = this.#raft.state;
     const isDue = now >= this.#lookAt || atOnce || isShort;
-    if (sleep !== null || !isDue) return;
+    if (sleepMark !== null || !isDue) return;
     this.#lookAt = now + lookEveryMs;
     const freeing = this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0;
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);

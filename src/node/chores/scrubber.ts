@@ -57,7 +57,7 @@ export class Scrubber {
 
   constructor(parts: ScrubberParts) {
     this.#parts = parts;
-    this.#hasSlept = parts.raft.state.sleep !== null;
+    this.#hasSlept = parts.raft.state.sleepMark !== null;
   }
 
   /** How many damaged rows are not repaired yet. */
@@ -88,9 +88,9 @@ export class Scrubber {
 
   /** Called in each cycle. A node that sleeps reads and asks nothing. */
   review(): void {
-    const { sleep, commitIndex } = this.#parts.raft.state;
-    if (sleep !== null) this.#hasSlept = true;
-    if (sleep !== null || commitIndex === 0) return;
+    const { sleepMark, commitIndex } = this.#parts.raft.state;
+    if (sleepMark !== null) this.#hasSlept = true;
+    if (sleepMark !== null || commitIndex === 0) return;
     const now = this.#parts.now();
     if (now >= this.#dueAt) this.#check(now, commitIndex);
     if (this.#damaged.size === 0) return;

@@ -40,8 +40,8 @@ export class Sweeper {
    * because a leader with peers has one for its heartbeats.
    */
   get reviewAt(): number | null {
-    const { role, sleep } = this.#raft.state;
-    return role.name === "leader" && role.peers.size === 0 && sleep === null ? this.#dueAt : null;
+    const { role, sleepMark } = this.#raft.state;
+    return role.name === "leader" && role.peers.size === 0 && sleepMark === null ? this.#dueAt : null;
   }
 
   /**
@@ -49,8 +49,8 @@ export class Sweeper {
    * the clock of consensus, `wallNow` in ms since the epoch.
    */
   review(now: number, wallNow: number, write: (entry: LogEntry) => boolean): void {
-    const { role, lastIndex, sleep } = this.#raft.state;
-    if (role.name !== "leader" || sleep !== null || now < this.#dueAt) return;
+    const { role, lastIndex, sleepMark } = this.#raft.state;
+    if (role.name !== "leader" || sleepMark !== null || now < this.#dueAt) return;
     this.#dueAt = now + intervalMs;
     if (this.#lastIndex >= this.#passEnd) this.#begin(lastIndex);
     const { changed, turns: logsMax } = this.#looks.next(lastIndex);

@@ -236,8 +236,8 @@ export class Readers {
   /** Whether a commit that readers wait for may be known to the leader already. */
   #isKeptWaiting(): boolean {
     const { raft, waiting } = this.#parts;
-    const { sleep, lastIndex, commitIndex } = raft.state;
-    if (sleep !== null) return false;
+    const { sleepMark, lastIndex, commitIndex } = raft.state;
+    if (sleepMark !== null) return false;
     return waiting.hasCommits || (lastIndex > commitIndex && (this.#hasTails || waiting.hasTails));
   }
 }

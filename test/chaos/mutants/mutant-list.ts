@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "damaged rows are never repaired",
     file: "src/node/chores/scrubber.ts",
-    original: "if (sleep !== null || commitIndex === 0) return;",
+    original: "if (sleepMark !== null || commitIndex === 0) return;",
     fault: "return;",
   },
   {

@@ -127,8 +127,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a leader without peers never sweeps",
     suits: ({ nodes, clients }) => nodes === 1 && clients.expirers > 0,
     file: "src/node/chores/sweeper.ts",
-    original: "role.peers.size === 0 && sleep === null",
-    fault: "role.peers.size < 0 && sleep === null",
+    original: "role.peers.size === 0 && sleepMark === null",
+    fault: "role.peers.size < 0 && sleepMark === null",
   },
   {
     name: "trimmed records stay where the trim was left out of a snapshot",

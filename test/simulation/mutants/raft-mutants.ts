@@ -186,8 +186,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a node that wakes leaves its mark on the disk",
     file: "src/raft/sleep.ts",
-    original: "  state.sleep = null;\n  state.effects.sleepChanged = true;",
-    fault: "  state.sleep = null;",
+    original: "  state.sleepMark = null;\n  state.effects.sleepChanged = true;",
+    fault: "  state.sleepMark = null;",
   },
   {
     name: "a leader that wakes sends before its disk says so",
@@ -258,8 +258,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a follower that needs its leader sleeps on",
     file: "src/raft/raft.ts",
-    original: "    if (state.sleep !== null) wake(state, now);\n    else if",
-    fault: '    if (state.sleep !== null && state.role.name === "leader") wake(state, now);\n    else if',
+    original: "    if (state.sleepMark !== null) wake(state, now);\n    else if",
+    fault: '    if (state.sleepMark !== null && state.role.name === "leader") wake(state, now);\n    else if',
   },
   {
     name: "a late heartbeat puts a node to sleep that holds more",
@@ -295,7 +295,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a leader does not hear that it was given up",
     file: "src/raft/election.ts",
-    original: 'if (state.role.name === "leader" && state.sleep === null && !wasGivenUp) return;',
+    original: 'if (state.role.name === "leader" && state.sleepMark === null && !wasGivenUp) return;',
     fault: 'if (state.role.name === "leader") return;',
   },
   {
