@@ -9,7 +9,7 @@ import { setMainRegions } from "./routing/cluster.ts";
 import { isolate } from "./routing/isolate.ts";
 import type { Region } from "./routing/regions.ts";
 import { type Api, createApi } from "./routing/visit.ts";
-import { streamRoutes } from "./streams/routes.ts";
+import { streamRoutes } from "./streams/route-table.ts";
 
 /** All faces in one app: its `/openapi.json` tells of all of them. */
 export function createWholeApp(api: Api): LazyApp {

@@ -9,7 +9,7 @@ import type { World } from "../routing/world.ts";
 import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import { kindOf } from "./messages.ts";
-import { pageBody } from "./page-body.ts";
+import { pageBody } from "./page-content.ts";
 import { cacheHeaders, pageHeaders, type Start } from "./reader.ts";
 import { PageEvents } from "./sse-events.ts";
 

@@ -11,7 +11,7 @@ import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import { endHeaders } from "./headers.ts";
 import { DEFAULT_TYPE, kindOf } from "./messages.ts";
-import { tellableLength } from "./page-body.ts";
+import { tellableLength } from "./page-content.ts";
 import { linearizable, visitStreams } from "./request.ts";
 
 /** The limits of a page: records, and their encoded bytes, in whole batches. */

@@ -4,7 +4,7 @@ import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import { formatOffset, type Place } from "./headers.ts";
 import type { ContentKind } from "./messages.ts";
-import { pageBody, TextFlow, type Told } from "./page-body.ts";
+import { pageBody, TextFlow, type Told } from "./page-content.ts";
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();

@@ -5,10 +5,10 @@ import type { Routes } from "../http/lazy-app.ts";
 import { errorResponses } from "../http/openapi.ts";
 import type { Scope } from "../http/scope.ts";
 import { type Api, carryOut } from "../routing/visit.ts";
-import { append, appendRoute } from "./append.ts";
-import { create, createRoute } from "./create.ts";
+import { append, appendRoute } from "./append-to-stream.ts";
+import { create, createRoute } from "./create-stream.ts";
 import { text } from "./header-docs.ts";
-import { headRoute, read, readRoute } from "./read.ts";
+import { headRoute, read, readRoute } from "./read-stream.ts";
 import { describeRoute, type Route, serveRoute, streamName, streamParams, visitStreams } from "./request.ts";
 
 /** The routes of a stream. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { Problem } from "../../src/http/problem.ts";
-import { createHeaders, expiryOf, forkWishOf } from "../../src/streams/create.ts";
+import { createHeaders, expiryOf, forkWishOf } from "../../src/streams/create-stream.ts";
 
 const offset = "0000000000000007_0000000000000000";
 const expiry = (headers: Record<string, string>) => expiryOf(createHeaders.parse(headers));

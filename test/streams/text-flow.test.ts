@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { LogRecord } from "../../src/log/records.ts";
 import { type Place, parseOffset } from "../../src/streams/headers.ts";
-import { TextFlow, tellableLength } from "../../src/streams/page-body.ts";
+import { TextFlow, tellableLength } from "../../src/streams/page-content.ts";
 import { PageEvents } from "../../src/streams/sse-events.ts";
 import { bytes, pageOf, text } from "./pages.ts";
 

@@ -13,7 +13,7 @@ import worker from "../../src/worker.ts";
 // They are loaded at their first use, but the test runner may need longer for that than a request waits.
 import "../../src/sessions/sockets.ts";
 import "../../src/streams/stream-routes.ts";
-import "../../src/streams/subscriptions/routes.ts";
+import "../../src/streams/subscriptions/subscription-routes.ts";
 
 /** An object with nothing but its storage. */
 export class BareObject extends DurableObject {}

@@ -7,10 +7,6 @@ import type * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/visit.ts";
 import type { Route } from "../request.ts";
 import { subscriptionInput, targetsOf } from "./configuration.ts";
-import { refusals, shared } from "./docs.ts";
-import { linkedPath, streamsInput, subscriptionParams } from "./input.ts";
-import { notFound } from "./operation.ts";
-import { subscriptionOutput, subscriptionsOutput } from "./output.ts";
 import {
   authorizeSubscription,
   authorizeTargets,
@@ -25,7 +21,11 @@ import {
   serveControl,
   streamRootOf,
   subscriptionInPath,
-} from "./request.ts";
+} from "./control-request.ts";
+import { refusals, shared } from "./docs.ts";
+import { linkedPath, streamsInput, subscriptionParams } from "./input.ts";
+import { notFound } from "./operation.ts";
+import { subscriptionOutput, subscriptionsOutput } from "./output.ts";
 import { Store } from "./store.ts";
 import { listedOf, subscriptionOf } from "./view.ts";
 import { webhookUrlFault } from "./webhook.ts";

@@ -9,12 +9,12 @@ import type { wakeEventOutput } from "./output.ts";
 import type { Registry, RegistryParts } from "./registry.ts";
 import { type Subscription, wakeRef } from "./state.ts";
 import type { Backing } from "./store.ts";
-import type { Streams } from "./streams.ts";
+import type { Streams } from "./stream-lookup.ts";
 import { mintToken } from "./tokens.ts";
-import { delivered, failed, finished, isHeldBack, isToDeliver, looked } from "./waking.ts";
+import { delivered, failed, finished, isHeldBack, isToDeliver, looked } from "./wake-transitions.ts";
 import { callWebhook, type DeliveryResult } from "./webhook.ts";
-import { newWakeId } from "./workers.ts";
-import type { Transition } from "./working.ts";
+import { newWakeId } from "./worker-operations.ts";
+import type { Transition } from "./worker-transitions.ts";
 
 /** Longer than any delivery takes, ms. A delivery that is not over by then was lost with its object. */
 const deliveryMsMax = 45_000;

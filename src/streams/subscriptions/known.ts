@@ -1,7 +1,7 @@
 import { isMatched } from "./links.ts";
 import type { Link } from "./state.ts";
 import type { Stored } from "./store.ts";
-import { dueAt } from "./waking.ts";
+import { dueAt } from "./wake-transitions.ts";
 
 /** Streams that may have unchecked records; "all": any stream may. */
 export type ChangedLogs = ReadonlySet<string> | "all";

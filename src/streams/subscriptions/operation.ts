@@ -3,7 +3,7 @@ import type { Limits } from "../../log/documents.ts";
 import type { refusalOutput } from "./output.ts";
 import { refusalStatus, type SubscriptionRefusal } from "./refusal.ts";
 import type { Ack, SubscriptionConfiguration, WakeRef } from "./state.ts";
-import type { Progress } from "./working.ts";
+import type { Progress } from "./worker-transitions.ts";
 
 /** A request to the subscriptions of a cluster, after validation and authorization. */
 export type Operation =

@@ -5,8 +5,8 @@ import { LINK_CHARACTERS, LINKS_MAX, PREFIX_LINKS_MAX } from "./configuration.ts
 import { type Checked, KnownSubscription } from "./known.ts";
 import type { Subscription } from "./state.ts";
 import type { Store, Stored } from "./store.ts";
-import { afterQueue, expired, isStopped } from "./waking.ts";
-import type { Transition } from "./working.ts";
+import { afterQueue, expired, isStopped } from "./wake-transitions.ts";
+import type { Transition } from "./worker-transitions.ts";
 
 /** How many are named, so that the metrics of a thousand subscriptions stay small. */
 const namedMax = 10;

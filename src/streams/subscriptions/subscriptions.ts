@@ -1,7 +1,7 @@
 import { Problem } from "../../http/problem.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
 import { byTimer } from "../../transport/time.ts";
-import { Control } from "./control.ts";
+import { Control } from "./control-operations.ts";
 import { Deliveries, isOfDeletedCluster } from "./deliveries.ts";
 import { type CallerKeys, Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
@@ -17,9 +17,9 @@ import {
 } from "./operation.ts";
 import { Registry, type RegistryParts } from "./registry.ts";
 import { type Backing, Documents, Store } from "./store.ts";
-import { Streams } from "./streams.ts";
+import { Streams } from "./stream-lookup.ts";
 import { subscriptionOf } from "./view.ts";
-import { Workers } from "./workers.ts";
+import { Workers } from "./worker-operations.ts";
 
 /**
  * Subscriptions that one alarm processes, all at the same time. On the free plan an alarm may call 50 webhooks and make 1,000 calls to

@@ -3,7 +3,7 @@ import { formatOffset } from "../headers.ts";
 import { type EndsByPath, type LinkInfo, linkInfos, linkType } from "./links.ts";
 import type { StreamInfo, subscriptionOutput, subscriptionsOutput } from "./output.ts";
 import type { Subscription } from "./state.ts";
-import { isStopped } from "./waking.ts";
+import { isStopped } from "./wake-transitions.ts";
 
 /** The streams with their present ends. */
 export function currentStreams({ links }: Subscription, ends: EndsByPath): StreamInfo[] {

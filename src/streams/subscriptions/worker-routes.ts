@@ -6,9 +6,6 @@ import type { Routes } from "../../http/lazy-app.ts";
 import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import type { Api } from "../../routing/visit.ts";
 import type { Route } from "../request.ts";
-import { refusals, shared } from "./docs.ts";
-import { ackInput, claimInput, subscriptionParams, wakeInput } from "./input.ts";
-import { ackOutput, claimOutput } from "./output.ts";
 import {
   authorizeSubscription,
   jsonBody,
@@ -17,7 +14,10 @@ import {
   SubscriptionRefused,
   serveControl,
   subscriptionInPath,
-} from "./request.ts";
+} from "./control-request.ts";
+import { refusals, shared } from "./docs.ts";
+import { ackInput, claimInput, subscriptionParams, wakeInput } from "./input.ts";
+import { ackOutput, claimOutput } from "./output.ts";
 import { claimsOf, payerOf } from "./tokens.ts";
 
 /** The routes of workers (Durable Streams §7). All but the claim need the token of the wake. */

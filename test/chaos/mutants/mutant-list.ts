@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "done also acknowledges what came meanwhile",
-    file: "src/streams/subscriptions/working.ts",
+    file: "src/streams/subscriptions/worker-transitions.ts",
     original: "const before = isAll ? allAcked(subscription.links) : subscription.links;",
     fault: "const before = isAll ? allAcked(told(subscription.links, look.ends)) : subscription.links;",
   },

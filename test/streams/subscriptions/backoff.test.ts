@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Retry } from "../../../src/streams/subscriptions/state.ts";
-import { backoffMs, isStopped, nextRetry } from "../../../src/streams/subscriptions/waking.ts";
+import { backoffMs, isStopped, nextRetry } from "../../../src/streams/subscriptions/wake-transitions.ts";
 
 test("retries follow after 1, 2, 4 … seconds, then each minute, and later each hour", () => {
   const delays = Array.from({ length: 9 }, (_, failures) => backoffMs(failures + 1, 0, 0.5));

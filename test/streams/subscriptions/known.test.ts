@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { KnownSubscription } from "../../../src/streams/subscriptions/known.ts";
-import { looked } from "../../../src/streams/subscriptions/waking.ts";
+import { looked } from "../../../src/streams/subscriptions/wake-transitions.ts";
 import { lookAt, pull, subscriptionOf, TTL, webhook } from "./fixture.ts";
 
 const woken = looked(subscriptionOf(webhook), lookAt({ "events/a": 5 }), "w", 1_000);

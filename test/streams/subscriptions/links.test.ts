@@ -7,7 +7,7 @@ import {
   relinked,
   unlinked,
 } from "../../../src/streams/subscriptions/links.ts";
-import { looked } from "../../../src/streams/subscriptions/waking.ts";
+import { looked } from "../../../src/streams/subscriptions/wake-transitions.ts";
 import { endsOf, LOG, lookAt, pull, subscriptionOf, webhook } from "./fixture.ts";
 
 const glob = (path: string, acked: number) => ({ path, isExplicit: false, acked, log: LOG, tail: acked });

@@ -2,7 +2,7 @@ import { sign } from "hono/jwt";
 import { expect, test } from "vitest";
 import type { Subscription } from "../../../src/streams/subscriptions/state.ts";
 import { mintToken, tokenFault } from "../../../src/streams/subscriptions/tokens.ts";
-import { looked } from "../../../src/streams/subscriptions/waking.ts";
+import { looked } from "../../../src/streams/subscriptions/wake-transitions.ts";
 import { lookAt, refOf, subscriptionOf, webhook } from "./fixture.ts";
 
 const woken = looked(subscriptionOf(webhook), lookAt({ "events/a": 5 }), "w1", 1);

@@ -11,8 +11,8 @@ import {
   finished,
   isHeldBack,
   looked,
-} from "../../../src/streams/subscriptions/waking.ts";
-import { acked, claimed, released } from "../../../src/streams/subscriptions/working.ts";
+} from "../../../src/streams/subscriptions/wake-transitions.ts";
+import { acked, claimed, released } from "../../../src/streams/subscriptions/worker-transitions.ts";
 import { lookAt, pull, subscriptionOf, webhook } from "./fixture.ts";
 
 const paths = ["events/a", "events/b", "events/c"];

@@ -1,8 +1,19 @@
 import { describe, expect, it } from "vitest";
 import { formatOffset } from "../../../src/streams/headers.ts";
 import type { Subscription, SubscriptionConfiguration } from "../../../src/streams/subscriptions/state.ts";
-import { delivered, expired, failed, finished, looked } from "../../../src/streams/subscriptions/waking.ts";
-import { acked, claimed, released, type Transition } from "../../../src/streams/subscriptions/working.ts";
+import {
+  delivered,
+  expired,
+  failed,
+  finished,
+  looked,
+} from "../../../src/streams/subscriptions/wake-transitions.ts";
+import {
+  acked,
+  claimed,
+  released,
+  type Transition,
+} from "../../../src/streams/subscriptions/worker-transitions.ts";
 import { lookAt, pull, refOf, subscriptionOf, TTL, webhook } from "./fixture.ts";
 
 const NOW = 100_000;

@@ -6,8 +6,8 @@ import { refusal, type SubscriptionRefusal } from "./refusal.ts";
 import { busy, type Registry } from "./registry.ts";
 import type { Ack, Subscription } from "./state.ts";
 import type { Backing } from "./store.ts";
-import type { Streams } from "./streams.ts";
-import { begun } from "./working.ts";
+import type { Streams } from "./stream-lookup.ts";
+import { begun } from "./worker-transitions.ts";
 
 /** How often a creation is tried if another writer was faster. */
 const attemptsMax = 10;

@@ -13,11 +13,11 @@ import {
 import type { ackOutput, claimOutput } from "./output.ts";
 import type { Registry } from "./registry.ts";
 import type { Subscription } from "./state.ts";
-import type { Streams } from "./streams.ts";
+import type { Streams } from "./stream-lookup.ts";
 import { mintToken, tokenFault } from "./tokens.ts";
 import { currentStreams } from "./view.ts";
-import { isStopped } from "./waking.ts";
-import { acked, claimed, released, type Transition, wrongType } from "./working.ts";
+import { isStopped } from "./wake-transitions.ts";
+import { acked, claimed, released, type Transition, wrongType } from "./worker-transitions.ts";
 
 type ClaimOperation = Extract<Operation, { readonly kind: "claim" }>;
 

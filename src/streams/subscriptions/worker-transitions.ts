@@ -2,7 +2,7 @@ import { parseOffset } from "../headers.ts";
 import { allAcked, type EndsByPath, isOfEarlierLife, type Look, relinked, told } from "./links.ts";
 import { refusal, type SubscriptionRefusal } from "./refusal.ts";
 import type { Ack, Link, Subscription, WakeRef } from "./state.ts";
-import { afterDelivery, firstPending, isInFlight, looked, nextRetry, woken } from "./waking.ts";
+import { afterDelivery, firstPending, isInFlight, looked, nextRetry, woken } from "./wake-transitions.ts";
 
 /** The result of a worker's request. A refusal may still have changed something. */
 export interface Transition {

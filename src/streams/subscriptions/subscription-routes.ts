@@ -4,9 +4,9 @@ import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import type { Scope } from "../../http/scope.ts";
 import type { Api } from "../../routing/visit.ts";
+import { authorizeTargets, KnownKeys, operate, serveControl } from "./control-request.ts";
 import { controlRoutes } from "./control-routes.ts";
 import { keysRoute, revokeKeysRoute } from "./docs.ts";
-import { authorizeTargets, KnownKeys, operate, serveControl } from "./request.ts";
 import { workerRoutes } from "./worker-routes.ts";
 
 /** The reserved control routes of Durable Streams (§6, §7), below `__ds` at a stream root. */

@@ -15,7 +15,7 @@ import { headersTold } from "./header-docs.ts";
 import { endHeaders, parseOffset } from "./headers.ts";
 import { CURSOR_MAX, type Live, longPoll, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
-import { pageBody } from "./page-body.ts";
+import { pageBody } from "./page-content.ts";
 import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start, streamReader } from "./reader.ts";
 import { linearizable, type Route, streamName, streamParams, visitStreams } from "./request.ts";
 

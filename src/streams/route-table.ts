@@ -59,7 +59,7 @@ function subscriptionsIn(app: LazyApp, api: Api, scope: Scope): void {
   const below = routingPath(`${scope.base}/stream/__ds/*`);
   app.use(below, protocolErrors);
   app.load(inScope(servedOfSubscriptions, scope), async (routes) =>
-    (await import("./subscriptions/routes.ts")).subscriptionRoutes(routes, api, scope),
+    (await import("./subscriptions/subscription-routes.ts")).subscriptionRoutes(routes, api, scope),
   );
   app.all(below, (c) => {
     throw new Problem("route-not-found", `There is no ${c.req.method} ${prefixOf(c.env)}${c.req.path}.`);
