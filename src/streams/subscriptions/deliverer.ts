@@ -1,12 +1,10 @@
 import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../../http/env.ts";
-import { Problem, problemResponse } from "../../http/problem.ts";
 import { Alarm } from "../../node/object/alarm.ts";
 import { settle } from "../../routing/deletion.ts";
 import { ownCalls } from "../../routing/isolate.ts";
 import { delivererPaths } from "../../transport/deliverer.ts";
 import { tenantShareOf } from "../../transport/pace.ts";
-import type { OperationReply, PaidOperation } from "./operation.ts";
 import type { Note } from "./registry.ts";
 import { backingOf } from "./store.ts";
 import type { Subscriptions } from "./subscriptions.ts";
@@ -45,7 +43,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     if (pathname === delivererPaths.forget) return this.#forget();
     await this.#replaceLostAlarm();
     if (pathname === delivererPaths.settle) return this.#settleLater();
-    return serve(await this.#served(), request);
+    return (await this.#served()).serve(request);
   }
 
   /** The platform gives up on an alarm after six retries, as during a limit of the account. Then only a request can start the work again. */
@@ -146,36 +144,5 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     if (!this.#hasArmed && kv.get(ARMED) === undefined) kv.put(ARMED, true);
     this.#hasArmed = true;
     this.#alarm.ensure(at, Date.now());
-  }
-}
-
-/** Serves requests of nodes and Workers to the object that has the subscriptions of their cluster. */
-export async function serve(subscriptions: Subscriptions, request: Request): Promise<Response> {
-  switch (new URL(request.url).pathname) {
-    case delivererPaths.news:
-      subscriptions.tell(await request.json<readonly string[] | null>());
-      return new Response(null, { status: 204 });
-    case delivererPaths.operation:
-      return responseOf(subscriptions.operate(await request.json<PaidOperation>()));
-    case delivererPaths.clock:
-      return Response.json(subscriptions.now());
-    case delivererPaths.keys:
-      return Response.json(await subscriptions.callerKeys());
-    case delivererPaths.delays:
-      return new Response(subscriptions.delays);
-    case delivererPaths.owners:
-      return new Response(subscriptions.owners);
-    default:
-      return new Response(null, { status: 404 });
-  }
-}
-
-async function responseOf(operation: Promise<OperationReply>): Promise<Response> {
-  try {
-    const { status, body } = await operation;
-    return body === null ? new Response(null, { status }) : Response.json(body, { status });
-  } catch (error) {
-    if (error instanceof Problem) return problemResponse(error);
-    throw error;
   }
 }

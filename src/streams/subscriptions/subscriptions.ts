@@ -1,4 +1,5 @@
-import { Problem } from "../../http/problem.ts";
+import { Problem, problemResponse } from "../../http/problem.ts";
+import { delivererPaths } from "../../transport/deliverer.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
 import { byTimer } from "../../transport/time.ts";
 import { Control } from "./control-operations.ts";
@@ -90,19 +91,30 @@ export class Subscriptions {
     );
   }
 
+  /** Serves a request of a node or a Worker. */
+  async serve(request: Request): Promise<Response> {
+    switch (new URL(request.url).pathname) {
+      case delivererPaths.news:
+        this.tell(await request.json<readonly string[] | null>());
+        return new Response(null, { status: 204 });
+      case delivererPaths.operation:
+        return responseOf(this.operate(await request.json<PaidOperation>()));
+      case delivererPaths.clock:
+        return Response.json(this.#around.now());
+      case delivererPaths.keys:
+        return Response.json(await this.callerKeys());
+      case delivererPaths.delays:
+        return new Response(this.delays);
+      case delivererPaths.owners:
+        return new Response(this.#registry.owners);
+      default:
+        return new Response(null, { status: 404 });
+    }
+  }
+
   /** `SubscriptionDelays` as JSON, without a look at the cluster. */
   get delays(): string {
     return this.#registry.delays;
-  }
-
-  /** As `Registry.owners`. */
-  get owners(): string {
-    return this.#registry.owners;
-  }
-
-  /** The clock by which changes are dated, ms since the epoch. */
-  now(): number {
-    return this.#around.now();
   }
 
   /** Without a look at the cluster. */
@@ -257,6 +269,16 @@ export class Subscriptions {
     const result = await this.#control.put(operation);
     if ("code" in result) return refusalReply(result);
     return { status: result.isNew ? 201 : 200, body: subscriptionOf(result.subscription, kid) };
+  }
+}
+
+async function responseOf(operation: Promise<OperationReply>): Promise<Response> {
+  try {
+    const { status, body } = await operation;
+    return body === null ? new Response(null, { status }) : Response.json(body, { status });
+  } catch (error) {
+    if (error instanceof Problem) return problemResponse(error);
+    throw error;
   }
 }
 

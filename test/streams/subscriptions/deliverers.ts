@@ -1,6 +1,5 @@
 import type { Env } from "../../../src/http/env.ts";
 import { createApi } from "../../../src/routing/visit.ts";
-import { serve } from "../../../src/streams/subscriptions/deliverer.ts";
 import type { RegistryParts } from "../../../src/streams/subscriptions/registry.ts";
 import { backingOf } from "../../../src/streams/subscriptions/store.ts";
 import { Subscriptions } from "../../../src/streams/subscriptions/subscriptions.ts";
@@ -50,7 +49,7 @@ export class FakeDeliverers {
       await hold.until();
     }
     if (pathname === delivererPaths.operation) this.operations.push(await request.clone().json());
-    return serve(this.#of(cluster), request);
+    return this.#of(cluster).serve(request);
   }
 
   #of(cluster: string): Subscriptions {
