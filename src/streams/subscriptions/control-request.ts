@@ -83,16 +83,29 @@ export async function operate(
 ): Promise<Response> {
   const { call, cluster } = await visit(c, api, REQUEST_TIMEOUT_MS);
   const { DELIVERERS: deliverers } = c.env;
+  const aheadMs = isChange(operation)
+    ? await readFromDeliverer("clock", clockAheadMs(deliverers, cluster, api.world.now))
+    : null;
+  const paid: PaidOperation = { ...operation, payer };
+  const dated =
+    aheadMs === null || call.beganAt === null ? paid : { ...paid, beganAt: call.beganAt + aheadMs };
   try {
-    const aheadMs = isChange(operation) ? await clockAheadMs(deliverers, cluster, api.world.now) : null;
-    const paid: PaidOperation = { ...operation, payer };
-    const dated =
-      aheadMs === null || call.beganAt === null ? paid : { ...paid, beganAt: call.beganAt + aheadMs };
     return await askDeliverer(deliverers, cluster, delivererPaths.operation, dated, operationTimeoutMs);
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
     if (cause.refusal === "account-limit") throw limitReached(cause.limit);
     throw withLimit(outcomeUnknown(cause), cause.limit);
+  }
+}
+
+/** Awaits a read from the deliverer. If it fails, nothing has changed. Throws the problems `timeout` and `account-limit`. */
+async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<T> {
+  try {
+    return await reading;
+  } catch (cause) {
+    if (!(cause instanceof TransportError)) throw cause;
+    if (cause.limit !== undefined) throw limitReached(cause.limit);
+    throw new Problem("timeout", `The ${what} of the subscriptions could not be read in time.`, { cause });
   }
 }
 
@@ -221,7 +234,7 @@ export class KnownKeys {
     if (known !== undefined && now < known.at + ageMs) return known.keys;
     // Meanwhile other requests get what is known.
     if (known !== undefined) this.#known.set(cluster, { ...known, at: now });
-    return readByStranger(this.#ask(c, cluster, now), noKeys);
+    return readByStranger(readFromDeliverer("keys", this.#ask(c, cluster, now)), noKeys);
   }
 
   /** The secret of worker tokens; null: there is no such token yet. */
@@ -237,17 +250,16 @@ export class KnownKeys {
   async #ask(c: Context<AppEnv>, name: string, now: number): Promise<CallerKeys> {
     const call = callOf(c, this.#api.world, REQUEST_TIMEOUT_MS);
     const cluster = await this.#api.directory.resolveForAnyone(call, name, now);
-    try {
-      const { DELIVERERS: deliverers } = c.env;
-      const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, REQUEST_TIMEOUT_MS);
-      if (!answer.ok) throw new TransportError(`the deliverer of ${name} gives no keys`);
-      const keys = await answer.json<CallerKeys>();
-      this.#known.set(name, { keys, at: now });
-      return keys;
-    } catch (cause) {
-      if (!(cause instanceof TransportError)) throw cause;
-      if (cause.limit !== undefined) throw limitReached(cause.limit);
-      throw new Problem("timeout", "The keys of the subscriptions could not be read in time.", { cause });
-    }
+    const answer = await askDeliverer(
+      c.env.DELIVERERS,
+      cluster,
+      delivererPaths.keys,
+      null,
+      REQUEST_TIMEOUT_MS,
+    );
+    if (!answer.ok) throw new TransportError(`the deliverer of ${name} gives no keys`);
+    const keys = await answer.json<CallerKeys>();
+    this.#known.set(name, { keys, at: now });
+    return keys;
   }
 }

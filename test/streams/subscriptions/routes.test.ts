@@ -1,5 +1,6 @@
 import { sign } from "hono/jwt";
 import { beforeEach, describe, expect, it } from "vitest";
+import { delivererPaths } from "../../../src/transport/deliverer.ts";
 import type { Answered, Vars } from "../../api/harness.ts";
 import { expectDocumented } from "../documented.ts";
 import { withDeliverers } from "./deliverers.ts";
@@ -309,9 +310,17 @@ describe("a wrong request", () => {
 });
 
 describe("an object that can't be reached", () => {
-  it("leaves the outcome unknown", async () => {
+  it("is sent no change if it does not tell its time, and the answer says that nothing happened", async () => {
     const { send, deliverers } = served();
     deliverers.isDown = true;
+    expect(await send("PUT", "subscriptions/x", pull)).toMatchObject(refusal(503, "TIMEOUT"));
+    expect(deliverers.operations).toEqual([]);
+  });
+
+  it("leaves the outcome unknown once the change was sent", async () => {
+    const { send, deliverers } = served();
+    const until = () => Promise.reject(new Error("the connection was lost"));
+    deliverers.hold = { path: delivererPaths.operation, until };
     expect(await send("PUT", "subscriptions/x", pull)).toMatchObject(refusal(503, "OUTCOME_UNKNOWN"));
   });
 
