@@ -71,7 +71,7 @@ export class Deliveries {
     if (known.deliveringUntil !== null && known.deliveringUntil <= now) known.deliveringUntil = null;
     // Without a wake, its lease does not begin before it can be called.
     if (this.mustQueue(known)) return;
-    if (!known.isTurnTaken) return this.#deliverAfter(this.#look(known), known);
+    if (!this.#registry.isTurnTaken(known)) return this.#deliverAfter(this.#look(known), known);
     known.hasLateLook = true;
     this.#registry.arm(known);
     const look = this.#look(known).finally(() => {

@@ -30,8 +30,6 @@ export class KnownSubscription {
   #news: ChangedLogs;
   /** Whether a report has named one of its streams in this life of the object. */
   #isBusy = false;
-  /** The last step that is under way; null: there is none. It never rejects. */
-  #turn: Promise<void> | null = null;
 
   /** `isChecked`: it has no unchecked news from before. Otherwise any of its streams may have records. */
   constructor(stored: Stored, isChecked = false) {
@@ -48,21 +46,6 @@ export class KnownSubscription {
   /** It was written or read. Older states that arrive late are ignored. */
   learn(stored: Stored): void {
     if (stored.version > this.#stored.version) this.#stored = stored;
-  }
-
-  /** Runs `body` after all earlier ones, because concurrent changes would only conflict. */
-  inTurn<T>(body: () => Promise<T>): Promise<T> {
-    const result = (this.#turn ?? Promise.resolve()).then(body);
-    const end = (): void => {
-      if (this.#turn === turn) this.#turn = null;
-    };
-    const turn = result.then(end, end);
-    this.#turn = turn;
-    return result;
-  }
-
-  get isTurnTaken(): boolean {
-    return this.#turn !== null;
   }
 
   get id(): string {

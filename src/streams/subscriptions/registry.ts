@@ -85,6 +85,8 @@ export class Registry {
   readonly #pace: Pace;
   readonly #checked: Checked;
   readonly #known = new Map<string, KnownSubscription>();
+  /** Steps of one subscription take turns, because concurrent ones would only conflict. */
+  readonly #turns = new Turns<KnownSubscription>();
   /** Writes that are under way. */
   #writing = 0;
   readonly #unwritten = new Set<Subscription>();
@@ -144,7 +146,11 @@ export class Registry {
   /** Takes a step, after applying all expired leases. Null if there is no such subscription. */
   async change(id: string, step: Step): Promise<Transition | null> {
     const known = this.find(id);
-    return known === null ? null : known.inTurn(() => this.#change(id, step));
+    return known === null ? null : this.#turns.run(known, () => this.#change(id, step));
+  }
+
+  isTurnTaken(known: KnownSubscription): boolean {
+    return this.#turns.isTaken(known);
   }
 
   async #change(id: string, step: Step): Promise<Transition | null> {
@@ -301,6 +307,26 @@ export class Registry {
   #forget(known: KnownSubscription): void {
     const { id } = known.stored.subscription;
     if (this.find(id) === known) this.#known.delete(id);
+  }
+}
+
+/** Runs the tasks with the same key one after the other, even if one of them fails. */
+export class Turns<Key> {
+  /** The last task of each key, while it is under way. The promise never rejects. */
+  readonly #last = new Map<Key, Promise<void>>();
+
+  run<T>(key: Key, task: () => Promise<T>): Promise<T> {
+    const result = (this.#last.get(key) ?? Promise.resolve()).then(task);
+    const end = (): void => {
+      if (this.#last.get(key) === turn) this.#last.delete(key);
+    };
+    const turn = result.then(end, end);
+    this.#last.set(key, turn);
+    return result;
+  }
+
+  isTaken(key: Key): boolean {
+    return this.#last.has(key);
   }
 }
 

@@ -16,7 +16,7 @@ import {
   type PaidOperation,
   refusalReply,
 } from "./operation.ts";
-import { Registry, type RegistryParts } from "./registry.ts";
+import { Registry, type RegistryParts, Turns } from "./registry.ts";
 import { type Backing, Documents, Store } from "./store.ts";
 import { Streams } from "./stream-lookup.ts";
 import { subscriptionOf } from "./view.ts";
@@ -301,15 +301,14 @@ const undoes = { put: "delete", begin: "delete", link: "unlink", unlink: "link",
  * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the deliverer, while
  * its client sends it again and goes on. It can also hang between the deliverer and the nodes: then the next change waits for it.
  */
-export class Changes {
+class Changes {
   readonly #registry: Registry;
   readonly #around: RegistryParts;
   /** When the requests of the recent changes began, by kind and id, the oldest first. */
   readonly #beganAt = new Map<string, number>();
   /** Changes up to this time are forgotten, so a request that began before it may be overtaken. */
   #forgottenTo: number;
-  /** The last change that is under way, by id. It never rejects. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #turns = new Turns<string>();
 
   constructor(registry: Registry, around: RegistryParts) {
     this.#registry = registry;
@@ -320,17 +319,13 @@ export class Changes {
   /** Runs `body` after the earlier changes of the same subscription. Throws the problem `overtaken` instead if the change is late. */
   inTurn<T>(change: Change, body: () => Promise<T>): Promise<T> {
     const { id, beganAt = this.#around.now() } = change;
-    const result = (this.#turns.get(id) ?? Promise.resolve()).then(async () => {
+    return this.#turns.run(id, async () => {
       await this.#registry.load();
       if (this.#isOvertaken(change, beganAt))
         throw new Problem("overtaken", `The subscription ${id} was changed after this request began.`);
       this.#remember(change, beganAt);
       return body();
     });
-    const end = (): boolean => this.#turns.get(id) === turn && this.#turns.delete(id);
-    const turn: Promise<unknown> = result.then(end, end);
-    this.#turns.set(id, turn);
-    return result;
   }
 
   #isOvertaken({ kind, id }: Change, beganAt: number): boolean {

@@ -59,21 +59,3 @@ test("it is due when there is news, a wake to deliver, or a lease that is over",
   inFlight.deliveringUntil = 2_000;
   expect(inFlight.nextAt()).toBe(2_000);
 });
-
-test("its changes run one after the other, even if one of them fails", async () => {
-  const known = new KnownSubscription({ subscription: subscriptionOf(webhook), version: 1 });
-  const done: string[] = [];
-  const step = (name: string, ticks: number) => async () => {
-    for (let i = 0; i < ticks; i += 1) await Promise.resolve();
-    done.push(name);
-    if (name === "b") throw new Error(name);
-    return name;
-  };
-  const results = await Promise.allSettled([
-    known.inTurn(step("a", 20)),
-    known.inTurn(step("b", 5)),
-    known.inTurn(step("c", 0)),
-  ]);
-  expect(done).toEqual(["a", "b", "c"]);
-  expect(results.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "fulfilled"]);
-});

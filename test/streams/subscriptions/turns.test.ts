@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import type { Operation } from "../../../src/streams/subscriptions/operation.ts";
+import { Turns } from "../../../src/streams/subscriptions/registry.ts";
 import { Pace } from "../../../src/transport/pace.ts";
 import { Stage } from "./stage.ts";
 
@@ -106,4 +107,24 @@ describe("a subscription whose turn is taken", () => {
     await stage.pass(2_000);
     await untilWoken("a");
   });
+});
+
+it("tasks with the same key run one after the other, even if one of them fails, and hold up no others", async () => {
+  const turns = new Turns<string>();
+  const done: string[] = [];
+  const step = (name: string, ticks: number) => async () => {
+    for (let i = 0; i < ticks; i += 1) await Promise.resolve();
+    done.push(name);
+    if (name === "b") throw new Error(name);
+    return name;
+  };
+  const results = await Promise.allSettled([
+    turns.run("one", step("a", 20)),
+    turns.run("one", step("b", 5)),
+    turns.run("one", step("c", 0)),
+    turns.run("other", step("d", 0)),
+  ]);
+  expect(done).toEqual(["d", "a", "b", "c"]);
+  expect(results.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "fulfilled", "fulfilled"]);
+  expect(turns.isTaken("one")).toBe(false);
 });
