@@ -7,9 +7,8 @@ import { Problem } from "../http/problem.ts";
 import { invalidRequest, validatedHeaders } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { WRITER_SEQ_LENGTH_MAX } from "../log/limits.ts";
-import type { Refusal } from "../log/outcome.ts";
 import { appendCommand } from "../log/state.ts";
-import type { AppendCommand, Batch, ProducerTuple } from "../log/types.ts";
+import type { Batch, ProducerTuple } from "../log/types.ts";
 import { type Api, carryOut } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
@@ -84,21 +83,13 @@ export async function append(c: Context<AppEnv>, api: Api): Promise<Response> {
   const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
   const { call, cluster } = await visitStreams(c, api);
   const outcome = await api.router.command(call, cluster, command);
-  if (outcome.kind === "refused") return refused(c, outcome.refusal, command);
-  const { tail, duplicate, closed, producerSeq } = outcome;
+  const result = outcome.kind === "refused" ? outcome.refusal : outcome;
+  // A retry succeeds even if retention has removed the batch's records.
+  if ("reason" in result && result.reason !== "batch-trimmed") throw writeRefusal(result, name);
+  const { tail, closed, producerSeq } = result;
   // The status tells a producer whether its batch was new.
-  const status = producer === null || duplicate ? 204 : 200;
+  const status = producer !== null && outcome.kind === "appended" && !outcome.duplicate ? 200 : 204;
   return c.body(null, status, { ...endHeaders(tail, closed), ...progressHeaders(producer, producerSeq) });
-}
-
-/** A retry succeeds even if retention has removed the batch's records. */
-function refused(c: Context<AppEnv>, refusal: Refusal, command: AppendCommand): Response {
-  if (refusal.reason !== "batch-trimmed") throw writeRefusal(refusal, command.name);
-  const { tail, closed, producerSeq } = refusal;
-  return c.body(null, 204, {
-    ...endHeaders(tail, closed),
-    ...progressHeaders(command.producer, producerSeq),
-  });
 }
 
 function batchOf(body: Uint8Array, contentType: string | null): Batch {

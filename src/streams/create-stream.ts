@@ -58,48 +58,6 @@ export const createHeaders = z.object({
 
 type CreateHeaders = z.infer<typeof createHeaders>;
 
-/** When a stream expires: after some idle seconds, or at a time in ms since the epoch. */
-export interface Expiry {
-  readonly ttlSeconds: number | null;
-  readonly expiresAt: number | null;
-}
-
-/** Throws the problem `invalid-request` if both are given. */
-export function expiryOf(headers: CreateHeaders): Expiry {
-  const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
-  if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
-  throw invalidRequest("header", [{ path: ["stream-ttl"], message: "excludes Stream-Expires-At: give one" }]);
-}
-
-/** The source of a fork. Without an anchor, the fork has all of it. */
-interface ForkWish {
-  readonly sourceName: string;
-  readonly anchor: number | null;
-  /** Messages, or bytes, after the anchor … */
-  readonly subOffset: number;
-  /** … and bytes, if the anchor lies within a record. */
-  readonly byte: number;
-}
-
-/** Null if no fork is asked for. `nameOf` reads a source's path. Throws the problem `invalid-request`. */
-export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkWish | null {
-  const {
-    "stream-forked-from": from,
-    "stream-fork-offset": anchor,
-    "stream-fork-sub-offset": subOffset,
-  } = headers;
-  if (from !== undefined)
-    return {
-      sourceName: nameOf(from),
-      anchor: anchor?.seq ?? null,
-      subOffset: subOffset ?? 0,
-      byte: anchor?.byte ?? 0,
-    };
-  if (anchor === undefined && subOffset === undefined) return null;
-  const path = anchor === undefined ? "stream-fork-sub-offset" : "stream-fork-offset";
-  throw invalidRequest("header", [{ path: [path], message: "needs Stream-Forked-From" }]);
-}
-
 const end = ["Stream-Next-Offset", "Stream-Closed"] as const;
 
 export const createRoute: Route = {
@@ -137,16 +95,11 @@ export async function create(c: Context<AppEnv>, api: Api): Promise<Response> {
   if (wish !== null) await authorize(c, "read", wish.sourceName);
   const body = await readMessages(c.req.raw);
   const visit = await visitStreams(c, api);
-  const { records, fork, ...begun } = await beginning(visit, contentType, wish, body);
+  const { records, fork, ...begun } =
+    wish === null ? plain(contentType ?? DEFAULT_TYPE, body) : await forked(visit, contentType, wish, body);
   const settings = { ...plainSettings, ...expiry, contentType: begun.contentType };
-  const wanted = {
-    settings,
-    fork,
-    closed: headers["stream-closed"],
-    batch: toBatch(records),
-    existing: "match",
-  } as const;
-  const command = createCommand(name, wanted);
+  const { "stream-closed": closed } = headers;
+  const command = createCommand(name, { settings, fork, closed, batch: toBatch(records), existing: "match" });
   const { fresh, tail, state } = await carryOut(visit, command, creationRefusal).catch((error: unknown) =>
     explainExisting(visit, command, error),
   );
@@ -157,16 +110,35 @@ export async function create(c: Context<AppEnv>, api: Api): Promise<Response> {
   });
 }
 
-/** The first records of the stream. */
-async function beginning(
-  visit: Visit,
-  contentType: string | null,
-  wish: ForkWish | null,
-  body: Uint8Array,
-): Promise<Beginning> {
-  if (wish !== null) return forked(visit, contentType, wish, body);
-  const type = contentType ?? DEFAULT_TYPE;
-  return { contentType: type, records: toRecords(body, type), fork: null };
+/** Throws the problem `invalid-request` if both are given. */
+export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | "expiresAt"> {
+  const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
+  if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
+  throw invalidRequest("header", [{ path: ["stream-ttl"], message: "excludes Stream-Expires-At: give one" }]);
+}
+
+/** The source of a fork. Without an anchor, the fork has all of it. */
+interface ForkWish {
+  readonly sourceName: string;
+  readonly anchor: number | null;
+  /** Messages, or bytes, after the anchor … */
+  readonly subOffset: number;
+  /** … and bytes, if the anchor lies within a record. */
+  readonly byte: number;
+}
+
+/** Null if no fork is asked for. `nameOf` reads a source's path. Throws the problem `invalid-request`. */
+export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkWish | null {
+  const {
+    "stream-forked-from": from,
+    "stream-fork-offset": anchor,
+    "stream-fork-sub-offset": subOffset,
+  } = headers;
+  const place = { anchor: anchor?.seq ?? null, subOffset: subOffset ?? 0, byte: anchor?.byte ?? 0 };
+  if (from !== undefined) return { sourceName: nameOf(from), ...place };
+  if (anchor === undefined && subOffset === undefined) return null;
+  const path = anchor === undefined ? "stream-fork-sub-offset" : "stream-fork-offset";
+  throw invalidRequest("header", [{ path: [path], message: "needs Stream-Forked-From" }]);
 }
 
 /** The beginning of a new stream. */
@@ -175,6 +147,10 @@ interface Beginning {
   readonly contentType: string | null;
   readonly records: readonly LogRecord[];
   readonly fork: ForkRequest | null;
+}
+
+function plain(contentType: string, body: Uint8Array): Beginning {
+  return { contentType, records: toRecords(body, contentType), fork: null };
 }
 
 /** An anchor beyond every source, which the leader refuses. It decides on all commands in one order. */
@@ -196,11 +172,9 @@ async function forked(
   const { sourceName, anchor, byte } = wish;
   // JSON has no offsets within a record, because its sub-offset counts messages.
   const isNowhere = byte > 0 && contentType === JSON_TYPE;
-  const subOffset = wish.subOffset + byte;
-  const cut = isNowhere ? cutNowhere : await cutOf(visit, contentType, { sourceName, anchor, subOffset });
-  const { at, first } = cut;
-  const fork = { sourceName, anchor, subOffset, at };
-  return { contentType, records: first === null ? records : [first, ...records], fork };
+  const place = { sourceName, anchor, subOffset: wish.subOffset + byte };
+  const { at, first } = isNowhere ? cutNowhere : await cutOf(visit, contentType, place);
+  return { contentType, records: first === null ? records : [first, ...records], fork: { ...place, at } };
 }
 
 /** Where a fork's own records begin, and the part of the source's record that it begins with. */

@@ -44,10 +44,7 @@ export async function longPoll(c: Context<AppEnv>, request: Live): Promise<Respo
 
 /** The first page with records; an empty one if the stream is closed, or the time of the poll or of the token is over. */
 async function nextRecords({ first, reader, world, expiresAt }: Live): Promise<Page> {
-  const deadline = Math.min(
-    world.now() + lastsWithin(first.state, LONG_POLL_MS),
-    expiresAt ?? Number.POSITIVE_INFINITY,
-  );
+  const deadline = deadlineOf(first, world.now(), LONG_POLL_MS, expiresAt);
   let page = first;
   while (isEmpty(page) && !isEnd(page)) {
     const leftMs = deadline - world.now();
@@ -55,6 +52,11 @@ async function nextRecords({ first, reader, world, expiresAt }: Live): Promise<P
     page = await reader.follow(page.next, leftMs);
   }
   return page;
+}
+
+/** When a live request ends: after `ms`, or earlier if the stream has a short time to live or the token expires. */
+function deadlineOf({ state }: Page, now: number, ms: number, expiresAt: number | null): number {
+  return Math.min(now + lastsWithin(state, ms), expiresAt ?? Number.POSITIVE_INFINITY);
 }
 
 /** `live=sse` (§5.8). */
@@ -110,10 +112,7 @@ const utf8 = new TextEncoder();
  * when its token expires, when another life of the stream begins, and when a page can't be read: a new request then learns why.
  */
 export function eventStream(first: Page, source: EventSource): ReadableStream<Uint8Array> {
-  const deadline = Math.min(
-    source.now() + lastsWithin(first.state, STREAM_MS),
-    source.expiresAt ?? Number.POSITIVE_INFINITY,
-  );
+  const deadline = deadlineOf(first, source.now(), STREAM_MS, source.expiresAt);
   // No page is kept once it is sent, so a waiting reader costs almost no memory.
   let ready: Page | null = first;
   let reading: Promise<Page | null> = Promise.resolve(null);

@@ -35,8 +35,8 @@ export function readMessages(request: Request): Promise<Uint8Array> {
  * array. Throws the problems `invalid-body` and `too-many-records`.
  */
 export function toRecords(body: Uint8Array, contentType: string | null): readonly LogRecord[] {
-  if (contentType !== JSON_TYPE) return body.length === 0 ? [] : [bytesRecord(body)];
   if (body.length === 0) return [];
+  if (contentType !== JSON_TYPE) return [bytesRecord(body)];
   const text = decodeText(body);
   const common = valuesIn(body);
   if (common !== null) return common;

@@ -7,7 +7,8 @@ import type { Page } from "../transport/protocol.ts";
 import type { Place } from "./headers.ts";
 import type { ContentKind } from "./messages.ts";
 
-const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+/** Keeps a byte-order mark at the beginning of a text. */
+export const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 /**
  * The records of a page for a reader: for JSON one array (§9.1.5), else the bytes one after the other, without the

@@ -82,21 +82,18 @@ export function sourceName(c: Context<AppEnv>, header: string): string {
   const [, cluster = MAIN, path = ""] = streamPath.exec(below) ?? [];
   const name = logName.safeParse(tryDecodeURIComponent(path));
   if (name.success && cluster === clusterNameIn(c)) return name.data;
-  const message = "must be the path of a stream of this cluster";
-  throw invalidRequest("header", [{ path: ["stream-forked-from"], message }]);
+  throw invalidHeader("stream-forked-from", "must be the path of a stream of this cluster");
 }
-
-type Reason<R extends Refusal["reason"]> = Extract<Refusal, { readonly reason: R }>;
 
 /** Why a stream is not created, with the protocol's status (§4.2, §5.1). */
 export function creationRefusal(refusal: Refusal, name: string): Problem {
   switch (refusal.reason) {
     case "log-gone":
-      return nameHeld(name);
+      return new Problem("log-exists", `Forks of the deleted stream ${name} still need its messages.`);
     case "log-incomplete":
       return new Problem(refusal.reason, `The stream ${name}, or its source, is being restored.`);
     case "beyond-tail":
-      return beyondSource();
+      return invalidHeader("stream-fork-offset", "is beyond the source's end, or its sub-offset is");
     default:
       return refusalProblem(refusal, name);
   }
@@ -110,30 +107,19 @@ export function writeRefusal(refusal: Refusal, name: string): Problem {
     case "stale-producer-epoch":
       return withHeaders(refusalProblem(refusal, name), { "Producer-Epoch": String(refusal.epoch) });
     case "producer-sequence-gap":
-      return producerGap(refusal, name);
+      // §5.2.1: a new epoch that does not begin at 0 is not a gap.
+      if (refusal.isNewEpoch) return invalidHeader("producer-seq", "must be 0 in a new epoch");
+      return withHeaders(refusalProblem(refusal, name), {
+        "Producer-Expected-Seq": String(refusal.expectedSeq),
+        "Producer-Received-Seq": String(refusal.receivedSeq),
+      });
     default:
       return refusalProblem(refusal, name);
   }
 }
 
-/** §4.2: the path of a stream that its forks still need is taken. */
-function nameHeld(name: string): Problem {
-  return new Problem("log-exists", `Forks of the deleted stream ${name} still need its messages.`);
-}
-
-function beyondSource(): Problem {
-  const message = "is beyond the source's end, or its sub-offset is";
-  return invalidRequest("header", [{ path: ["stream-fork-offset"], message }]);
-}
-
-/** §5.2.1: a new epoch that does not begin at 0 is not a gap. */
-function producerGap(gap: Reason<"producer-sequence-gap">, name: string): Problem {
-  if (gap.isNewEpoch)
-    return invalidRequest("header", [{ path: ["producer-seq"], message: "must be 0 in a new epoch" }]);
-  return withHeaders(refusalProblem(gap, name), {
-    "Producer-Expected-Seq": String(gap.expectedSeq),
-    "Producer-Received-Seq": String(gap.receivedSeq),
-  });
+function invalidHeader(name: string, message: string): Problem {
+  return invalidRequest("header", [{ path: [name], message }]);
 }
 
 function withHeaders(problem: Problem, headers: Readonly<Record<string, string>>): Problem {

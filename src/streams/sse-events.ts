@@ -4,12 +4,9 @@ import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
 import { formatOffset, type Place } from "./headers.ts";
 import type { ContentKind } from "./messages.ts";
-import { pageBody, TextFlow, type Told } from "./page-content.ts";
+import { decoder, pageBody, TextFlow, type Told } from "./page-content.ts";
 
-const decoder = new TextDecoder();
 const encoder = new TextEncoder();
-/** Keeps a byte-order mark at the beginning of a text. */
-const textDecoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 const nextLine = encoder.encode("\ndata:");
 const [lineFeed, carriageReturn, space] = [0x0a, 0x0d, 0x20];
@@ -96,5 +93,5 @@ function withFieldNames(text: string): string {
     if (bytes[start] === space) out.number(space, 1);
   }
   out.bytes(bytes, start);
-  return textDecoder.decode(out.finish());
+  return decoder.decode(out.finish());
 }

@@ -21,7 +21,7 @@ export function streamRoutes(routes: Routes, api: Api, scope: Scope): void {
   describeRoute(routes, scope, preflightRoute);
 }
 
-export const removeRoute: Route = {
+const removeRoute: Route = {
   method: "delete",
   path: "/stream/{path}",
   operationId: "deleteStream",
@@ -34,7 +34,7 @@ export const removeRoute: Route = {
 };
 
 /** `DELETE` (§5.4). */
-export async function remove(c: Context<AppEnv>, api: Api): Promise<Response> {
+async function remove(c: Context<AppEnv>, api: Api): Promise<Response> {
   const name = streamName(c);
   await authorize(c, "admin", name);
   await carryOut(await visitStreams(c, api), { kind: "delete", name });
@@ -42,7 +42,7 @@ export async function remove(c: Context<AppEnv>, api: Api): Promise<Response> {
 }
 
 /** The answer to a preflight, for all paths below a stream root. */
-export const preflightRoute: Route = {
+const preflightRoute: Route = {
   method: "options",
   path: "/stream/{path}",
   operationId: "preflightStream",

@@ -5,38 +5,6 @@ import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { formatOffset } from "../headers.ts";
 import type { Ack, SubscriptionConfiguration } from "./state.ts";
 
-/** A path below the stream root, as a client writes it: it may have slashes at its ends, which are removed. */
-export const writtenPath = z
-  .string()
-  .max(LOG_NAME_LENGTH_MAX + 2, `must have at most ${LOG_NAME_LENGTH_MAX} characters`)
-  .transform(normalizedPath);
-
-function normalizedPath(path: string): string {
-  let start = 0;
-  let end = path.length;
-  while (path[start] === "/") start += 1;
-  while (end > start && path[end - 1] === "/") end -= 1;
-  return path.slice(start, end);
-}
-
-/**
- * Whether a normalized path can name an application's stream. Logs of the system are not streams, and paths below
- * `__ds` neither.
- */
-export function isStreamPath(path: string): boolean {
-  return logName.safeParse(path).success;
-}
-
-/** Whether a normalized path is a pattern of such paths, in which only whole segments are `*` or `**`. */
-function isPathPattern(pattern: string): boolean {
-  return isStreamPath(
-    pattern
-      .split("/")
-      .map((segment) => (isWild(segment) ? "any" : segment))
-      .join("/"),
-  );
-}
-
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };
 const descriptionLengthMax = 1_024;
 
@@ -54,6 +22,12 @@ export const PREFIX_LINKS_MAX = 100_000;
 
 /** Characters of names that count as one of these streams. */
 export const LINK_CHARACTERS = 64;
+
+/** A path below the stream root, as a client writes it: it may have slashes at its ends, which are removed. */
+export const writtenPath = z
+  .string()
+  .max(LOG_NAME_LENGTH_MAX + 2, `must have at most ${LOG_NAME_LENGTH_MAX} characters`)
+  .transform(normalizedPath);
 
 /** A stream, by its path below the stream root. */
 export const streamPath = writtenPath
@@ -163,6 +137,32 @@ export async function configurationHash(configuration: SubscriptionConfiguration
 export function targetsOf({ pattern, streams, wakeStream }: SubscriptionConfiguration): readonly string[] {
   const prefixes = pattern === null ? [] : [literalPrefix(pattern)];
   return [...prefixes, ...streams, ...(wakeStream === null ? [] : [wakeStream])];
+}
+
+function normalizedPath(path: string): string {
+  let start = 0;
+  let end = path.length;
+  while (path[start] === "/") start += 1;
+  while (end > start && path[end - 1] === "/") end -= 1;
+  return path.slice(start, end);
+}
+
+/**
+ * Whether a normalized path can name an application's stream. Logs of the system are not streams, and paths below
+ * `__ds` neither.
+ */
+export function isStreamPath(path: string): boolean {
+  return logName.safeParse(path).success;
+}
+
+/** Whether a normalized path is a pattern of such paths, in which only whole segments are `*` or `**`. */
+function isPathPattern(pattern: string): boolean {
+  return isStreamPath(
+    pattern
+      .split("/")
+      .map((segment) => (isWild(segment) ? "any" : segment))
+      .join("/"),
+  );
 }
 
 /**

@@ -1,16 +1,13 @@
 import type { Quota } from "../../log/documents.ts";
 import { configurationHash, LINKS_MAX, PREFIX_LINKS_MAX, SUBSCRIPTIONS_MAX } from "./configuration.ts";
 import { firstLinks, isMatched, linked, unlinked } from "./links.ts";
-import { type Creation, noContent, notFound, type OperationReply, refusalReply } from "./operation.ts";
+import { type Creation, type OperationReply, replyOf } from "./operation.ts";
 import { refusal, type SubscriptionRefusal } from "./refusal.ts";
-import { busy, type Registry } from "./registry.ts";
+import { attemptsMax, busy, type Registry } from "./registry.ts";
 import type { Ack, Subscription } from "./state.ts";
 import type { Backing } from "./store.ts";
-import type { Streams } from "./stream-lookup.ts";
-import { begun } from "./worker-transitions.ts";
-
-/** How often a creation is tried if another writer was faster. */
-const attemptsMax = 10;
+import type { StreamLookup } from "./stream-lookup.ts";
+import { accepted, begun, refused } from "./worker-transitions.ts";
 
 interface Made {
   readonly subscription: Subscription;
@@ -20,11 +17,11 @@ interface Made {
 /** Creates and ends subscriptions, and links their streams (Durable Streams §6). */
 export class Control {
   readonly #registry: Registry;
-  readonly #streams: Streams;
+  readonly #streams: StreamLookup;
   readonly #backing: Backing;
   readonly #now: () => number;
 
-  constructor(registry: Registry, streams: Streams, backing: Backing, now: () => number) {
+  constructor(registry: Registry, streams: StreamLookup, backing: Backing, now: () => number) {
     this.#backing = backing;
     this.#registry = registry;
     this.#streams = streams;
@@ -47,10 +44,9 @@ export class Control {
     if (there === undefined) return null;
     if (there.configurationHash !== hash) return exists(id);
     if (there.retry === null) return { subscription: there, isNew: false };
-    const resumed = await this.#registry.change(id, (subscription) => ({
-      subscription: { ...subscription, retry: null },
-      refusal: null,
-    }));
+    const resumed = await this.#registry.change(id, (subscription) =>
+      accepted({ ...subscription, retry: null }),
+    );
     this.#lookSoon(id);
     return resumed && { subscription: resumed.subscription, isNew: false };
   }
@@ -86,18 +82,13 @@ export class Control {
     return null;
   }
 
-  async delete(id: string): Promise<OperationReply> {
-    await this.#registry.remove(id);
-    return noContent;
-  }
-
   /** Links more streams, at their tails (§6.4). */
   async link(id: string, paths: readonly string[], payer: string): Promise<OperationReply> {
     const transition = await this.#registry.change(id, async (subscription) => {
       const after = linked(subscription, paths, await this.#streams.ends(payer, [...new Set(paths)]));
       const hasRoom = after.links.length <= this.#registry.linksMax(subscription);
       const why = foreign(subscription, paths) ?? (hasRoom ? null : tooManyStreams());
-      return { subscription: why === null ? after : subscription, refusal: why };
+      return why === null ? accepted(after) : refused(subscription, why);
     });
     // Records that were appended after the tail was read, and before the link, have woken no subscriber.
     this.#lookSoon(id);
@@ -105,17 +96,16 @@ export class Control {
   }
 
   async unlink(id: string, path: string): Promise<OperationReply> {
-    const transition = await this.#registry.change(id, (subscription) => ({
-      subscription: unlinked(subscription, path),
-      refusal: null,
-    }));
+    const transition = await this.#registry.change(id, (subscription) =>
+      accepted(unlinked(subscription, path)),
+    );
     if (transition?.subscription.lacksRoom) this.#lookSoon(id);
     return replyOf(id, transition);
   }
 
   async #firstLinks(operation: Creation) {
-    const { configuration } = operation;
-    if (operation.kind === "begin") return this.#begun(operation, operation.acks);
+    const { configuration, acks } = operation;
+    if (acks) return this.#begun(operation, acks);
     const found = await this.#streams.matching(operation);
     const ends = await this.#streams.ends(operation.prefix, [
       ...new Set([...configuration.streams, ...found]),
@@ -148,17 +138,9 @@ export class Control {
     links: Subscription["links"],
   ): Subscription {
     return {
-      ...{
-        id,
-        prefix,
-        incarnation: crypto.randomUUID(),
-        configuration,
-        configurationHash: hash,
-        streamRoot,
-        links,
-      },
-      ...(limits && { limits }),
-      ...{ createdAt: this.#now(), lacksRoom: false, generation: 0, wake: null, retry: null },
+      ...{ id, prefix, configuration, streamRoot, links, ...(limits && { limits }) },
+      ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#now() },
+      ...{ lacksRoom: false, generation: 0, wake: null, retry: null },
     };
   }
 
@@ -167,14 +149,6 @@ export class Control {
     known?.addNews("all");
     if (known !== null) this.#registry.arm(known);
   }
-}
-
-function replyOf(
-  id: string,
-  transition: { readonly refusal: SubscriptionRefusal | null } | null,
-): OperationReply {
-  const why = transition === null ? notFound(id) : transition.refusal;
-  return why === null ? noContent : refusalReply(why);
 }
 
 /** Why these streams can't be linked to a subscription; null: they can. */

@@ -25,13 +25,10 @@ import {
 } from "./operation.ts";
 import { type RefusalCode, refusal } from "./refusal.ts";
 import type { Subscription } from "./state.ts";
-import { backingOf, Documents, Store } from "./store.ts";
+import { backingOf, Store } from "./store.ts";
 
 /** How long an operation may take, ms: it reads and writes, some of it several times. */
 const operationTimeoutMs = 30_000;
-
-/** The problems of a cluster that is not there. */
-const missing: readonly string[] = ["cluster-not-found", "cluster-deleted"];
 
 /** Room for an acknowledgement of each stream that a subscription may have. */
 const bodyBytesMax = 2_097_152;
@@ -57,8 +54,8 @@ export function serveControl(
     try {
       return await handler(c);
     } catch (error) {
-      if (error instanceof SubscriptionRefused) return toResponse(error.reply);
-      throw error;
+      if (!(error instanceof SubscriptionRefused)) throw error;
+      return Response.json(error.reply.body, { status: error.reply.status });
     }
   });
 }
@@ -110,31 +107,14 @@ async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<
 }
 
 /** The cluster in the path. */
-export function documentsOf(c: Context<AppEnv>, api: Api): Documents {
-  return new Documents(backingOf(api, clusterNameIn(c), () => callOf(c, api.world, REQUEST_TIMEOUT_MS)));
-}
-
-/**
- * What a stranger's request reads in the cluster in the path. If there is no such cluster, it gets what a new cluster would
- * give: strangers do not learn which clusters exist.
- */
-async function readByStranger<T>(reading: Promise<T>, ofNew: T): Promise<T> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (error instanceof Problem && missing.includes(error.kind)) return ofNew;
-    throw error;
-  }
+export function storeOf(c: Context<AppEnv>, api: Api): Store {
+  return new Store(backingOf(api, clusterNameIn(c), () => callOf(c, api.world, REQUEST_TIMEOUT_MS)));
 }
 
 /** The URL of the stream root that a request came to. */
 export function streamRootOf(c: Context<AppEnv>): string {
   const { origin, pathname } = new URL(c.req.url);
   return origin + pathname.slice(0, pathname.indexOf("/__ds"));
-}
-
-function toResponse({ status, body }: OperationReply): Response {
-  return Response.json(body, { status });
 }
 
 /** A value of a request, checked by `schema`. Throws `INVALID_REQUEST`. */
@@ -174,20 +154,18 @@ export function idOf({ prefix }: Grant, id: string): string {
  * at them. Throws as `authorizeTargets`.
  */
 export async function authorizeSubscription(c: Context<AppEnv>, api: Api, action: Action): Promise<string> {
-  const grant = await authenticate(c, credentialInHeader(c));
-  assertAllAllowed(c, grant, action, []);
+  const grant = await authorizeTargets(c, action, []);
   const id = idOf(grant, subscriptionInPath(c));
-  const stored = grant.prefix === "" ? null : await new Store(documentsOf(c, api)).get(id);
+  const stored = grant.prefix === "" ? null : await storeOf(c, api).get(id);
   if (stored !== null) assertAllAllowed(c, grant, action, targetsIn(stored.subscription));
   return id;
 }
 
 /** The subscriptions that the request's token may read, by id. Throws as `authorizeTargets`. */
 export async function readableSubscriptions(c: Context<AppEnv>, api: Api): Promise<readonly Subscription[]> {
-  const grant = await authenticate(c, credentialInHeader(c));
-  assertAllAllowed(c, grant, "read", []);
+  const grant = await authorizeTargets(c, "read", []);
   const mayRead = (target: string): boolean => allows(grant, "read", clusterNameIn(c), target);
-  const stored = await new Store(documentsOf(c, api)).all(grant.prefix);
+  const stored = await storeOf(c, api).all(grant.prefix);
   return stored.map(({ subscription }) => subscription).filter((one) => targetsIn(one).every(mayRead));
 }
 
@@ -212,6 +190,9 @@ const keptMs = 60_000;
 /** How soon a cluster that had no secret is asked again, ms: a worker may have claimed since. */
 const noSecretMs = 1_000;
 
+/** The problems of a cluster that is not there. */
+const missing: readonly string[] = ["cluster-not-found", "cluster-deleted"];
+
 const noKeys: CallerKeys = { published: [], secret: null };
 
 /**
@@ -234,7 +215,13 @@ export class KnownKeys {
     if (known !== undefined && now < known.at + ageMs) return known.keys;
     // Meanwhile other requests get what is known.
     if (known !== undefined) this.#known.set(cluster, { ...known, at: now });
-    return readByStranger(readFromDeliverer("keys", this.#ask(c, cluster, now)), noKeys);
+    try {
+      return await readFromDeliverer("keys", this.#ask(c, cluster, now));
+    } catch (error) {
+      // Strangers must not learn which clusters exist, so a missing cluster looks like a new one.
+      if (error instanceof Problem && missing.includes(error.kind)) return noKeys;
+      throw error;
+    }
   }
 
   /** The secret of worker tokens; null: there is no such token yet. */

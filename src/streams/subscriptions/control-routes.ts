@@ -10,7 +10,6 @@ import { subscriptionInput, targetsOf } from "./configuration.ts";
 import {
   authorizeSubscription,
   authorizeTargets,
-  documentsOf,
   idOf,
   jsonBody,
   type KnownKeys,
@@ -19,6 +18,7 @@ import {
   readableSubscriptions,
   SubscriptionRefused,
   serveControl,
+  storeOf,
   streamRootOf,
   subscriptionInPath,
 } from "./control-request.ts";
@@ -26,7 +26,6 @@ import { refusals, shared } from "./docs.ts";
 import { linkedPath, streamsInput, subscriptionParams } from "./input.ts";
 import { notFound } from "./operation.ts";
 import { subscriptionOutput, subscriptionsOutput } from "./output.ts";
-import { Store } from "./store.ts";
 import { listedOf, subscriptionOf } from "./view.ts";
 import { webhookUrlFault } from "./webhook.ts";
 
@@ -69,18 +68,17 @@ async function put(c: Context<AppEnv>, api: Api): Promise<Response> {
   const { webhookUrl } = configuration;
   const fault = webhookUrl === null ? null : webhookUrlFault(webhookUrl, isLocal(c.env));
   if (fault !== null) throw new SubscriptionRefused("WEBHOOK_URL_REJECTED", `webhook.url ${fault}`);
-  const wanted = {
+  const { prefix, limits } = grant;
+  const streamRoot = streamRootOf(c);
+  const response = await operate(c, api, {
+    kind: "put",
     id,
-    prefix: grant.prefix,
-    limits: grant.limits,
+    prefix,
+    limits,
     configuration,
-    streamRoot: streamRootOf(c),
-  };
-  const response = await operate(
-    c,
-    api,
-    acks === null ? { kind: "put", ...wanted } : { kind: "begin", ...wanted, acks },
-  );
+    streamRoot,
+    acks,
+  });
   if (!response.ok) return response;
   // It may be there already, with streams that others have linked.
   const made = await response.json<z.infer<typeof subscriptionOutput>>();
@@ -96,7 +94,7 @@ async function list(c: Context<AppEnv>, api: Api): Promise<Response> {
 /** Shows a subscription (§6.3), from its replicated state. */
 async function get(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise<Response> {
   const id = await authorizeSubscription(c, api, "read");
-  const stored = await new Store(documentsOf(c, api)).get(id);
+  const stored = await storeOf(c, api).get(id);
   if (stored === null) {
     const { code, message } = notFound(id);
     throw new SubscriptionRefused(code, message);

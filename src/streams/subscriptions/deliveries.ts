@@ -9,12 +9,12 @@ import type { wakeEventOutput } from "./output.ts";
 import type { Registry, RegistryParts } from "./registry.ts";
 import { type Subscription, wakeRef } from "./state.ts";
 import type { Backing } from "./store.ts";
-import type { Streams } from "./stream-lookup.ts";
+import type { StreamLookup } from "./stream-lookup.ts";
 import { mintToken } from "./tokens.ts";
 import { delivered, failed, finished, isHeldBack, isToDeliver, looked } from "./wake-transitions.ts";
 import { callWebhook, type DeliveryResult } from "./webhook.ts";
 import { newWakeId } from "./worker-operations.ts";
-import type { Transition } from "./worker-transitions.ts";
+import { accepted } from "./worker-transitions.ts";
 
 /** Longer than any delivery takes, ms. A delivery that is not over by then was lost with its object. */
 const deliveryMsMax = 45_000;
@@ -35,9 +35,9 @@ const callsPerHostMax = 4;
 const callsPerTenantMax = 3;
 
 /** What deliveries need beside the registry. */
-export interface DeliveryParts {
+interface DeliveryParts {
   readonly backing: Backing;
-  readonly streams: Streams;
+  readonly streams: StreamLookup;
   readonly keys: Keyring;
   readonly pace: Pace;
 }
@@ -48,16 +48,16 @@ export interface DeliveryParts {
  */
 export class Deliveries {
   readonly #registry: Registry;
-  readonly #means: DeliveryParts;
+  readonly #parts: DeliveryParts;
   readonly #around: RegistryParts;
   /** Calls under way, by the keys of `boundsOf`. */
   readonly #calls = new Map<string, number>();
   /** Subscriptions that wait for a call to end, in their order. */
   readonly #queue = new Set<KnownSubscription>();
 
-  constructor(registry: Registry, means: DeliveryParts, around: RegistryParts) {
+  constructor(registry: Registry, parts: DeliveryParts, around: RegistryParts) {
     this.#registry = registry;
-    this.#means = means;
+    this.#parts = parts;
     this.#around = around;
   }
 
@@ -99,10 +99,9 @@ export class Deliveries {
         // A wake may have expired just now, or another step was faster. Then there is more to check.
         news = mergedNews(news, known.takeNews());
         isLooked.now = subscription.wake === null && !isHeldBack(subscription, now);
-        if (!isLooked.now || !(await this.#mayHaveWork(subscription, news)))
-          return { subscription, refusal: null };
-        const look = await this.#means.streams.look(subscription, news);
-        return { subscription: looked(subscription, look, newWakeId(), now), refusal: null };
+        if (!isLooked.now || !(await this.#mayHaveWork(subscription, news))) return accepted(subscription);
+        const look = await this.#parts.streams.look(subscription, news);
+        return accepted(looked(subscription, look, newWakeId(), now));
       });
       if (isLooked.now) news = new Set();
     } finally {
@@ -116,7 +115,7 @@ export class Deliveries {
    */
   async #mayHaveWork(subscription: Subscription, news: ChangedLogs): Promise<boolean> {
     if (news === "all" || (subscription.lacksRoom && news.size > 0)) return true;
-    return news.size > 0 && this.#means.streams.havePending(subscription, news);
+    return news.size > 0 && this.#parts.streams.havePending(subscription, news);
   }
 
   /** No request waits for a delivery. It may take long, and its result is another step. */
@@ -160,7 +159,7 @@ export class Deliveries {
       known.isQueued = false;
       this.#registry.arm(known);
       const isDue = (known.nextAt() ?? Number.POSITIVE_INFINITY) <= this.#around.now();
-      if (isDue && this.#means.pace.waitMs(known.tenant) === 0 && this.#registry.find(known.id) === known)
+      if (isDue && this.#parts.pace.waitMs(known.tenant) === 0 && this.#registry.find(known.id) === known)
         return;
     }
   }
@@ -186,14 +185,14 @@ export class Deliveries {
       this.callNext();
     });
     await this.#registry.change(subscription.id, (current, now, random) => {
-      if (result === "taken") return unrefused(delivered(current, ref));
-      if (result === "done") return unrefused(finished(current, ref));
-      return unrefused(failed(current, ref, now, random));
+      if (result === "taken") return accepted(delivered(current, ref));
+      if (result === "done") return accepted(finished(current, ref));
+      return accepted(failed(current, ref, now, random));
     });
   }
 
   async #send(subscription: Subscription): Promise<DeliveryResult> {
-    const { backing, keys } = this.#means;
+    const { backing, keys } = this.#parts;
     if (subscription.configuration.type === "pull-wake") return appendWakeEvent(backing, subscription);
     const now = this.#around.now();
     const token = await mintToken(subscription, keys.secret());
@@ -226,10 +225,6 @@ function boundsOf({ host, tenant, stored }: KnownSubscription): readonly Bound[]
 /** Nothing more is to be done. If the cluster is taken back, it sends news. */
 export const isOfDeletedCluster = (error: unknown): boolean =>
   error instanceof Problem && error.kind === "cluster-deleted";
-
-function unrefused(subscription: Subscription): Transition {
-  return { subscription, refusal: null };
-}
 
 /**
  * Appends the wake in flight to its wake stream (Durable Streams §7.2), only once however often it is tried: a

@@ -11,15 +11,6 @@ export const shared = { tags: ["subscriptions"] };
 
 const content = { "application/json": { schema: refusalOutput } };
 
-/** All other refusals. */
-const otherRefusals = {
-  default: {
-    description:
-      "Another refusal. Its code is the name of a problem (GET /problems) in capitals, like `NO_LEADER` for `no-leader`.",
-    content,
-  },
-};
-
 /**
  * The refusals of a route by their statuses: these, and `INVALID_REQUEST`. Other refusals may have these statuses too.
  */
@@ -29,7 +20,9 @@ export function refusals(...codes: readonly RefusalCode[]) {
     status,
     { description: `${names.map((name) => `\`${name}\``).join(", ")}, or the name of a problem.`, content },
   ]);
-  return { ...Object.fromEntries(answers), ...otherRefusals };
+  const description =
+    "Another refusal. Its code is the name of a problem (GET /problems) in capitals, like `NO_LEADER` for `no-leader`.";
+  return { ...Object.fromEntries(answers), default: { description, content } };
 }
 
 export const keysRoute: Route = {

@@ -1,4 +1,5 @@
 import { isMatched } from "./links.ts";
+import type { RegistryParts } from "./registry.ts";
 import type { Link } from "./state.ts";
 import type { Stored } from "./store.ts";
 import { dueAt } from "./wake-transitions.ts";
@@ -121,12 +122,6 @@ export function mergedNews(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
   return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
 }
 
-/** The notes of the object, as in `RegistryParts`. */
-interface Notes {
-  note(name: "checked", text: string): void;
-  noted(name: "checked"): string | null;
-}
-
 /** The most versions in the note, which is one row. A new object looks at all further subscriptions. */
 const versionsMax = 50_000;
 
@@ -135,13 +130,13 @@ const versionsMax = 50_000;
  * (decision 9). It lists their versions. A version is the index of a write, so each write takes its subscription out of the note.
  */
 export class Checked {
-  readonly #around: Notes;
+  readonly #around: Pick<RegistryParts, "note" | "noted">;
   /** What the note says now. */
   #versions: ReadonlySet<number>;
   /** The versions that the previous life has checked, until the subscriptions are read. */
   #inherited: ReadonlySet<number>;
 
-  constructor(around: Notes) {
+  constructor(around: Pick<RegistryParts, "note" | "noted">) {
     this.#around = around;
     this.#versions = new Set<number>(JSON.parse(around.noted("checked") ?? "[]"));
     this.#inherited = this.#versions;
@@ -170,7 +165,7 @@ export class Checked {
     if (dropped.size > 0) this.#write([...this.#versions].filter((version) => !dropped.has(version)));
   }
 
-  /** Notes the quiet ones of all subscriptions. No look may be under way, because a look holds the news that it checks. */
+  /** Pick<RegistryParts, "note" | "noted"> the quiet ones of all subscriptions. No look may be under way, because a look holds the news that it checks. */
   renew(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);
     this.#write(versions.slice(0, versionsMax));

@@ -28,15 +28,6 @@ export interface Look {
   readonly linksMax: number;
 }
 
-/** A link as workers see it, with positions as numbers. */
-export interface LinkInfo {
-  readonly path: string;
-  readonly linkType: "glob" | "explicit";
-  readonly acked: number;
-  readonly tail: number;
-  readonly hasPending: boolean;
-}
-
 /** Whether the pattern matches a stream. Never its own wake stream, because it would wake itself. */
 export function isMatched({ pattern, wakeStream }: SubscriptionConfiguration, path: string): boolean {
   return pattern !== null && path !== wakeStream && isStreamPath(path) && matchesGlob(pattern, path);
@@ -82,9 +73,9 @@ export function relinked(subscription: Subscription, look: Look): Subscription {
   const there = kept(subscription, ends).map((link) => inPresentLife(link, ends.get(link.path)));
   const fresh = found.flatMap((path) => {
     const stream = ends.get(path);
-    return stream === undefined
-      ? []
-      : [linkAt(path, false, stream, stream.fresh)].filter((link) => isPending(link, stream));
+    if (stream === undefined) return [];
+    const link = linkAt(path, false, stream, stream.fresh);
+    return isPending(link, stream) ? [link] : [];
   });
   const room = Math.max(0, linksMax - there.length);
   const links = fresh.length === 0 ? there : sorted([...there, ...fresh.slice(0, room)]);
@@ -136,20 +127,6 @@ export function isOfEarlierLife({ log }: Link, ends: StreamEnds): boolean {
 function inPresentLife(link: Link, ends: StreamEnds | undefined): Link {
   if (ends === undefined || link.log === ends.log) return link;
   return { ...link, log: ends.log, acked: ends.fresh, tail: ends.fresh };
-}
-
-/** The links with the tails of their streams. For a deleted stream, the tail is its cursor. */
-export function linkInfos(links: readonly Link[], ends: EndsByPath): readonly LinkInfo[] {
-  return links.map((link) => {
-    const stream = ends.get(link.path);
-    const { path, acked } = link;
-    const tail = stream?.tail ?? acked;
-    return { path, linkType: linkType(link), acked, tail, hasPending: isPending(link, stream) };
-  });
-}
-
-export function linkType({ isExplicit }: Link): LinkInfo["linkType"] {
-  return isExplicit ? "explicit" : "glob";
 }
 
 function linkAtTail(path: string, isExplicit: boolean, ends: StreamEnds | undefined): Link {

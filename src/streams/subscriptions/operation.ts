@@ -2,8 +2,8 @@ import type * as z from "../../http/zod.ts";
 import type { Limits } from "../../log/documents.ts";
 import type { refusalOutput } from "./output.ts";
 import { refusalStatus, type SubscriptionRefusal } from "./refusal.ts";
-import type { Ack, SubscriptionConfiguration, WakeRef } from "./state.ts";
-import type { Progress } from "./worker-transitions.ts";
+import type { Ack, Subscription, SubscriptionConfiguration, WakeRef } from "./state.ts";
+import type { Progress, Transition } from "./worker-transitions.ts";
 
 /** A request to the subscriptions of a cluster, after validation and authorization. */
 export type Operation =
@@ -31,30 +31,20 @@ export type Change = (
 };
 
 export function isChange(operation: Operation): operation is Change {
-  return ["put", "begin", "delete", "link", "unlink"].includes(operation.kind);
+  return ["put", "delete", "link", "unlink"].includes(operation.kind);
 }
 
-interface Wanted {
+/** Creates a subscription, unless there is one with its id. */
+export interface Creation {
+  readonly kind: "put";
   readonly id: string;
   readonly prefix: string;
   /** The limits in the token of its creator. */
   readonly limits?: Limits | undefined;
   readonly configuration: SubscriptionConfiguration;
   readonly streamRoot: string;
-}
-
-/** Creates a subscription, unless there is one with its id. */
-export type Creation = PutOperation | BeginOperation;
-
-/** From the ends of its streams on. */
-interface PutOperation extends Wanted {
-  readonly kind: "put";
-}
-
-/** The subscription has done `acks`, and nothing else. */
-interface BeginOperation extends Wanted {
-  readonly kind: "begin";
-  readonly acks: readonly Ack[];
+  /** What is done already; all other records are pending. Null or absent: it begins at the ends of its streams. */
+  readonly acks?: readonly Ack[] | null;
 }
 
 /** A request of a webhook by its callback, or of a worker that has claimed (Durable Streams §7). */
@@ -84,6 +74,16 @@ export const noContent: OperationReply = { status: 204, body: null };
 export function refusalReply({ code, message, members }: SubscriptionRefusal): OperationReply {
   const body: z.infer<typeof refusalOutput> = { error: { code, message, ...members } };
   return { status: refusalStatus[code], body };
+}
+
+/** The answer to a step; `transition` is null if there is no such subscription. */
+export function replyOf(
+  id: string,
+  transition: Transition | null,
+  accept: (subscription: Subscription) => OperationReply = () => noContent,
+): OperationReply {
+  if (transition === null) return refusalReply(notFound(id));
+  return transition.refusal === null ? accept(transition.subscription) : refusalReply(transition.refusal);
 }
 
 export function notFound(id: string): SubscriptionRefusal {

@@ -2,10 +2,6 @@ import { problemTable } from "../../http/problem-table.ts";
 import * as z from "../../http/zod.ts";
 import { problemCode, refusalStatus } from "./refusal.ts";
 
-const offset = z.string().openapi({ description: "Where reading continues." });
-const linkType = z
-  .enum(["glob", "explicit"])
-  .openapi({ description: "Whether it is linked by the pattern or by its name." });
 const generation = z.int().min(0).openapi({ description: "Counts the subscription's wakes." });
 const wakeId = z.string().openapi({ description: "Unique for ever." });
 
@@ -15,12 +11,18 @@ const streamExample = {
   tail_offset: "0000000000000001_0000000000000000",
 };
 
+const cursor = z.object({
+  path: z.string().openapi({ description: "Its path below the stream root." }),
+  link_type: z
+    .enum(["glob", "explicit"])
+    .openapi({ description: "Whether it is linked by the pattern or by its name." }),
+  acked_offset: z.string().openapi({ description: "Where reading continues." }),
+});
+
 /** A stream of a subscription, as its workers see it (Durable Streams §7.1). */
-export const streamInfo = z
+const streamInfo = z
   .object({
-    path: z.string().openapi({ description: "Its path below the stream root." }),
-    link_type: linkType,
-    acked_offset: offset,
+    ...cursor.shape,
     tail_offset: z.string().openapi({ description: "The stream's end." }),
     has_pending: z.boolean().openapi({ description: "It has messages that were not acknowledged." }),
   })
@@ -47,13 +49,7 @@ export const subscriptionOutput = z
       .enum(["webhook", "pull-wake"])
       .openapi({ description: "Whether a webhook is called, or workers claim." }),
     pattern: z.string().nullable().openapi({ description: "It has the streams that match this." }),
-    streams: z.array(
-      z.object({
-        path: z.string().openapi({ description: "Its path below the stream root." }),
-        link_type: linkType,
-        acked_offset: offset,
-      }),
-    ),
+    streams: z.array(cursor),
     streams_complete: z.boolean().openapi({
       description:
         "False: the pattern matches more streams than a subscription may have. The others cause no wakes until streams are unlinked or deleted.",

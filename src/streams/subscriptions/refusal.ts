@@ -29,6 +29,9 @@ export function refusal(
   return members === undefined ? { code, message } : { code, message, members };
 }
 
+/** The refusal of a request about a wake that is over (§7.3). */
+export const fenced = refusal("FENCED", "This wake is not the one in flight any more.");
+
 /** Problems for which the protocol has a name. */
 const invalid: readonly string[] = ["invalid-request", "invalid-body"];
 

@@ -8,45 +8,14 @@ import type { Store, Stored } from "./store.ts";
 import { afterQueue, expired, isStopped } from "./wake-transitions.ts";
 import type { Transition } from "./worker-transitions.ts";
 
-/** How many are named, so that the metrics of a thousand subscriptions stay small. */
-const namedMax = 10;
-
-/** Which subscriptions do not go on by themselves, or fail. */
-export function delaysOf(subscriptions: readonly Subscription[]): SubscriptionDelays {
-  return {
-    waiting: lateBy(subscriptions, waitsSince),
-    failing: lateBy(subscriptions, ({ retry }) => retry?.since ?? null),
-    stopped: lateBy(subscriptions, ({ retry }) => (isStopped(retry) ? (retry?.since ?? null) : null)),
-  };
-}
-
-function lateBy(
-  subscriptions: readonly Subscription[],
-  sinceOf: (subscription: Subscription) => number | null,
-): SubscriptionDelays["waiting"] {
-  const late = subscriptions.flatMap((subscription): readonly [id: string, since: number][] => {
-    const since = sinceOf(subscription);
-    return since === null ? [] : [[subscription.id, since]];
-  });
-  const longest = late.toSorted(([, a], [, b]) => a - b).slice(0, namedMax);
-  return { count: late.length, longest: Object.fromEntries(longest) };
-}
-
-/** A webhook needs no worker: it either takes its wake at once, or fails. */
-function waitsSince({ wake }: Subscription): number | null {
-  return wake?.isDelivered && wake.lease === null ? wake.at : null;
-}
-
 /** How often a change is tried again if another writer was faster. */
-const attemptsMax = 10;
+export const attemptsMax = 10;
 
 /** When an alarm must check again, in case this object is lost during a write, ms: longer than a write may take. */
 const safetyMs = 60_000;
 
 /** The longest pause for a tenant's share, ms. An object that is idle for long loses its memory, and would begin the same work again. */
 const pausedMsMax = 2_000;
-
-const noDelays = JSON.stringify(delaysOf([]));
 
 /** What the subscriptions of a cluster need from the world around them. */
 export interface RegistryParts {
@@ -106,7 +75,7 @@ export class Registry {
 
   /** `SubscriptionDelays` as JSON, as they were after the last write. */
   get delays(): string {
-    return this.#around.noted("delays") ?? noDelays;
+    return this.#around.noted("delays") ?? JSON.stringify(delaysOf([]));
   }
 
   /** How many subscriptions each tenant has: pairs of prefix and number, as JSON. */
@@ -305,8 +274,7 @@ export class Registry {
 
   /** Unless there is a new subscription with its id. */
   #forget(known: KnownSubscription): void {
-    const { id } = known.stored.subscription;
-    if (this.find(id) === known) this.#known.delete(id);
+    if (this.find(known.id) === known) this.#known.delete(known.id);
   }
 }
 
@@ -343,6 +311,35 @@ function weightOf(subscription: Subscription): number {
   const weight = Math.max(links.length, Math.ceil(characters / LINK_CHARACTERS));
   weights.set(subscription, weight);
   return weight;
+}
+
+/** How many are named, so that the metrics of a thousand subscriptions stay small. */
+const namedMax = 10;
+
+/** Which subscriptions do not go on by themselves, or fail. */
+export function delaysOf(subscriptions: readonly Subscription[]): SubscriptionDelays {
+  return {
+    waiting: lateBy(subscriptions, waitsSince),
+    failing: lateBy(subscriptions, ({ retry }) => retry?.since ?? null),
+    stopped: lateBy(subscriptions, ({ retry }) => (isStopped(retry) ? (retry?.since ?? null) : null)),
+  };
+}
+
+function lateBy(
+  subscriptions: readonly Subscription[],
+  sinceOf: (subscription: Subscription) => number | null,
+): SubscriptionDelays["waiting"] {
+  const late = subscriptions.flatMap((subscription): readonly [id: string, since: number][] => {
+    const since = sinceOf(subscription);
+    return since === null ? [] : [[subscription.id, since]];
+  });
+  const longest = late.toSorted(([, a], [, b]) => a - b).slice(0, namedMax);
+  return { count: late.length, longest: Object.fromEntries(longest) };
+}
+
+/** A webhook needs no worker: it either takes its wake at once, or fails. */
+function waitsSince({ wake }: Subscription): number | null {
+  return wake?.isDelivered && wake.lease === null ? wake.at : null;
 }
 
 /** The problem if other writers were faster at each attempt. Nothing was written. */

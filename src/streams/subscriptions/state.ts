@@ -73,7 +73,7 @@ export interface Wake {
   readonly lease: WakeLease | null;
 }
 
-export interface WakeLease {
+interface WakeLease {
   /** The worker that claimed; null for a webhook. */
   readonly holder: string | null;
   /** Ms since the epoch. */

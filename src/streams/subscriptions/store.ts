@@ -21,8 +21,8 @@ export interface Stored {
 export class Store {
   readonly #documents: Documents;
 
-  constructor(documents: Documents) {
-    this.#documents = documents;
+  constructor(backing: Backing) {
+    this.#documents = new Documents(backing);
   }
 
   /** All whose ids begin with `prefix`, by id. */
@@ -51,9 +51,7 @@ function toStored({ value, version }: Document): Stored {
   return { subscription: decodeSubscription(value), version };
 }
 
-function keyOf(id: string): string {
-  return SUBSCRIPTION_PREFIX + id;
-}
+const keyOf = (id: string): string => SUBSCRIPTION_PREFIX + id;
 
 /** Documents of one answer, at most: each may have the size of an entry. */
 const pageMax = 16;

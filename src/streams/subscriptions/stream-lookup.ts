@@ -10,7 +10,7 @@ const namesMax = 1_000;
 const endsMax = 1_000;
 
 /** The streams of one cluster, for subscriptions. */
-export class Streams {
+export class StreamLookup {
   readonly #backing: Backing;
   readonly #pace: Pace;
   readonly #linksMax: (subscription: Subscription) => number;

@@ -17,8 +17,8 @@ import {
   refusalReply,
 } from "./operation.ts";
 import { Registry, type RegistryParts, Turns } from "./registry.ts";
-import { type Backing, Documents, Store } from "./store.ts";
-import { Streams } from "./stream-lookup.ts";
+import { type Backing, Store } from "./store.ts";
+import { StreamLookup } from "./stream-lookup.ts";
 import { subscriptionOf } from "./view.ts";
 import { Workers } from "./worker-operations.ts";
 
@@ -69,18 +69,17 @@ export class Subscriptions {
 
   /** `share`: see `PaceParts`. */
   constructor(backing: Backing, around: RegistryParts, share: number) {
-    const documents = new Documents(backing);
     const now = () => around.now();
     const parts = { share, now, after: byTimer, seesAll: () => false };
     this.#pace = new Pace(parts);
     this.#operations = new Pace(parts);
     const streamsBy = (pace: Pace) =>
-      new Streams(backing, pace, (subscription) => this.#registry.linksMax(subscription));
+      new StreamLookup(backing, pace, (subscription) => this.#registry.linksMax(subscription));
     const streams = streamsBy(this.#operations);
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
-    this.#registry = new Registry(new Store(documents), around, this.#pace, this.#checked);
+    this.#registry = new Registry(new Store(backing), around, this.#pace, this.#checked);
     this.#changes = new Changes(this.#registry, around);
     this.#control = new Control(this.#registry, streams, backing, now);
     this.#workers = new Workers(this.#registry, streams, this.#keys);
@@ -173,10 +172,10 @@ export class Subscriptions {
   async #operate(operation: Operation, payer: string): Promise<OperationReply> {
     switch (operation.kind) {
       case "put":
-      case "begin":
         return this.#put(operation);
       case "delete":
-        return this.#control.delete(operation.id);
+        await this.#registry.remove(operation.id);
+        return noContent;
       case "link":
         return this.#control.link(operation.id, operation.paths, payer);
       case "unlink":
@@ -295,7 +294,7 @@ const slackMs = 1_000;
 const rememberedMs = 120_000;
 
 /** The kind of change that each kind would undo. All but creations would also miss the subscription that they were meant for. */
-const undoes = { put: "delete", begin: "delete", link: "unlink", unlink: "link", delete: null } as const;
+const undoes = { put: "delete", link: "unlink", unlink: "link", delete: null } as const;
 
 /**
  * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the deliverer, while
@@ -333,7 +332,7 @@ class Changes {
     const isNewer = (at: number): boolean => beganAt + slackMs < at && at <= this.#around.now();
     const createdAt = this.#registry.find(id)?.stored.subscription.createdAt;
     if (createdAt !== undefined) {
-      if (isCreation(kind)) return false;
+      if (kind === "put") return false;
       if (isNewer(this.#beganAt.get(`put ${id}`) ?? createdAt)) return true;
     }
     const undone = undoes[kind];
@@ -342,13 +341,13 @@ class Changes {
 
   /** A change is as new as its request, however long it has waited for its turn. */
   #remember({ kind, id }: Change, beganAt: number): void {
-    if (isCreation(kind) && this.#registry.find(id) !== null) return;
-    const key = `${isCreation(kind) ? "put" : kind} ${id}`;
+    if (kind === "put" && this.#registry.find(id) !== null) return;
+    const key = `${kind} ${id}`;
     const latest = Math.max(beganAt, this.#beganAt.get(key) ?? 0);
     this.#beganAt.delete(key);
     this.#beganAt.set(key, latest);
     const now = this.#around.now();
-    if (!isCreation(kind)) this.#around.note("changedAt", String(now));
+    if (kind !== "put") this.#around.note("changedAt", String(now));
     for (const [old, at] of this.#beganAt) {
       if (Math.abs(now - at) < rememberedMs) break;
       this.#beganAt.delete(old);
@@ -356,5 +355,3 @@ class Changes {
     }
   }
 }
-
-const isCreation = (kind: Change["kind"]): boolean => kind === "put" || kind === "begin";

@@ -1,6 +1,6 @@
 import { sign, verify } from "hono/jwt";
 import * as z from "../../http/zod.ts";
-import { refusal, type SubscriptionRefusal } from "./refusal.ts";
+import { fenced, refusal, type SubscriptionRefusal } from "./refusal.ts";
 import { type Subscription, type WakeRef, wakeRef } from "./state.ts";
 
 /**
@@ -61,12 +61,10 @@ export async function tokenFault(
 ): Promise<SubscriptionRefusal | null> {
   const claimed = await claimsOf(token, secret);
   const isOfThis = claimed?.sub === subscription.id && claimed.incarnation === subscription.incarnation;
-  if (!isOfThis) return invalid;
+  if (!isOfThis) return refusal("TOKEN_INVALID", "The token is not one for this subscription.");
   const { generation, wake_id } = claimed;
   const current = wakeRef(subscription);
   const isCurrent = generation === current?.generation && wake_id === current.wakeId;
   const isAsked = generation === asked.generation && wake_id === asked.wakeId;
-  return isCurrent && isAsked ? null : refusal("FENCED", "This wake is not the one in flight any more.");
+  return isCurrent && isAsked ? null : fenced;
 }
-
-const invalid = refusal("TOKEN_INVALID", "The token is not one for this subscription.");

@@ -1,31 +1,9 @@
 import type * as z from "../../http/zod.ts";
 import { formatOffset } from "../headers.ts";
-import { type EndsByPath, type LinkInfo, linkInfos, linkType } from "./links.ts";
+import { type EndsByPath, isPending } from "./links.ts";
 import type { StreamInfo, subscriptionOutput, subscriptionsOutput } from "./output.ts";
-import type { Subscription } from "./state.ts";
+import type { Link, Subscription } from "./state.ts";
 import { isStopped } from "./wake-transitions.ts";
-
-/** The streams with their present ends. */
-export function currentStreams({ links }: Subscription, ends: EndsByPath): StreamInfo[] {
-  return linkInfos(links, ends).map(streamInfo);
-}
-
-/** The streams as the wake in flight reports them: `{"done": true}` acknowledges that much, and no more. */
-export function wokenStreams({ links }: Subscription): StreamInfo[] {
-  return links.map((link) =>
-    streamInfo({ ...link, linkType: linkType(link), hasPending: link.tail > link.acked }),
-  );
-}
-
-/** The URL below which workers reach a subscription. */
-export function subscriptionUrl({ streamRoot, id }: Subscription): string {
-  return `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}`;
-}
-
-/** The URL of the public keys of a stream root. */
-function jwksUrl(streamRoot: string): string {
-  return `${streamRoot}/__ds/jwks.json`;
-}
 
 /** A subscription, as shown to clients (§6.3). `kid` is that of the signing key, null without webhooks. */
 export function subscriptionOf(
@@ -35,17 +13,15 @@ export function subscriptionOf(
   const { id, configuration, links, lacksRoom, createdAt, retry, streamRoot } = subscription;
   const { type, pattern, webhookUrl, wakeStream, leaseTtlMs, description } = configuration;
   const signing =
-    kid === null ? {} : { signing: { alg: "ed25519" as const, kid, jwks_url: jwksUrl(streamRoot) } };
+    kid === null
+      ? {}
+      : { signing: { alg: "ed25519" as const, kid, jwks_url: `${streamRoot}/__ds/jwks.json` } };
   return {
     id,
     subscription_id: id,
     type,
     pattern,
-    streams: links.map((link) => ({
-      path: link.path,
-      link_type: linkType(link),
-      acked_offset: formatOffset(link.acked),
-    })),
+    streams: links.map(cursorOf),
     streams_complete: !lacksRoom,
     webhook: webhookUrl === null ? null : { url: webhookUrl, ...signing },
     wake_stream: wakeStream,
@@ -69,12 +45,28 @@ export function listedOf(
   return listed;
 }
 
-function streamInfo({ path, linkType, acked, tail, hasPending }: LinkInfo): StreamInfo {
-  return {
-    path,
-    link_type: linkType,
-    acked_offset: formatOffset(acked),
-    tail_offset: formatOffset(tail),
-    has_pending: hasPending,
-  };
+/** The URL below which workers reach a subscription. */
+export function subscriptionUrl({ streamRoot, id }: Subscription): string {
+  return `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}`;
+}
+
+/** The streams with their present ends. */
+export function currentStreams({ links }: Subscription, ends: EndsByPath): StreamInfo[] {
+  return links.map((link) => {
+    const stream = ends.get(link.path);
+    return streamInfo(link, stream?.tail ?? link.acked, isPending(link, stream));
+  });
+}
+
+/** The streams as the wake in flight reports them: `{"done": true}` acknowledges that much, and no more. */
+export function wokenStreams({ links }: Subscription): StreamInfo[] {
+  return links.map((link) => streamInfo(link, link.tail, link.tail > link.acked));
+}
+
+function streamInfo(link: Link, tail: number, hasPending: boolean): StreamInfo {
+  return { ...cursorOf(link), tail_offset: formatOffset(tail), has_pending: hasPending };
+}
+
+function cursorOf({ path, isExplicit, acked }: Link): Omit<StreamInfo, "tail_offset" | "has_pending"> {
+  return { path, link_type: isExplicit ? "explicit" : "glob", acked_offset: formatOffset(acked) };
 }

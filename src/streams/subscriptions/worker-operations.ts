@@ -3,21 +3,21 @@ import type { Keyring } from "./keyring.ts";
 import type { Look } from "./links.ts";
 import {
   type AckOperation,
-  noContent,
   notFound,
   type Operation,
   type OperationReply,
   type ReleaseOperation,
   refusalReply,
+  replyOf,
 } from "./operation.ts";
 import type { ackOutput, claimOutput } from "./output.ts";
 import type { Registry } from "./registry.ts";
 import type { Subscription } from "./state.ts";
-import type { Streams } from "./stream-lookup.ts";
+import type { StreamLookup } from "./stream-lookup.ts";
 import { mintToken, tokenFault } from "./tokens.ts";
 import { currentStreams } from "./view.ts";
 import { isStopped } from "./wake-transitions.ts";
-import { acked, claimed, released, type Transition, wrongType } from "./worker-transitions.ts";
+import { acked, claimed, refused, released, wrongType } from "./worker-transitions.ts";
 
 type ClaimOperation = Extract<Operation, { readonly kind: "claim" }>;
 
@@ -26,10 +26,10 @@ const noLook: Look = { ends: new Map(), found: [], isWhole: false, linksMax: 0 }
 /** The requests of workers: to claim work, to acknowledge or prolong it, and to release it (Durable Streams §7). */
 export class Workers {
   readonly #registry: Registry;
-  readonly #streams: Streams;
+  readonly #streams: StreamLookup;
   readonly #keys: Keyring;
 
-  constructor(registry: Registry, streams: Streams, keys: Keyring) {
+  constructor(registry: Registry, streams: StreamLookup, keys: Keyring) {
     this.#registry = registry;
     this.#streams = streams;
     this.#keys = keys;
@@ -53,7 +53,7 @@ export class Workers {
     const transition = await this.#registry.change(id, async (subscription, now, random) => {
       if (subscription.configuration.type !== type) return wrongType(subscription);
       const fault = await tokenFault(token, this.#keys.secret(), subscription, ref);
-      if (fault !== null) return { subscription, refusal: fault };
+      if (fault !== null) return refused(subscription, fault);
       const look = acks.length === 0 && !isDone ? noLook : await this.#lookAll(subscription, payer);
       return acked(subscription, ref, progress, look, { wakeId: newWakeId(), now, random });
     });
@@ -68,11 +68,11 @@ export class Workers {
   async release({ id, token, ref }: ReleaseOperation, payer: string): Promise<OperationReply> {
     const transition = await this.#registry.change(id, async (subscription, now, random) => {
       const fault = await tokenFault(token, this.#keys.secret(), subscription, ref);
-      if (fault !== null) return { subscription, refusal: fault };
+      if (fault !== null) return refused(subscription, fault);
       const look = await this.#lookAll(subscription, payer);
       return released(subscription, ref, look, { wakeId: newWakeId(), now, random });
     });
-    return replyOf(id, transition, () => noContent);
+    return replyOf(id, transition);
   }
 
   async #claimReply(subscription: Subscription, { ends }: Look, payer: string): Promise<OperationReply> {
@@ -94,14 +94,4 @@ export class Workers {
 /** Unique for ever, and can't be guessed. */
 export function newWakeId(): string {
   return `w_${crypto.randomUUID()}`;
-}
-
-function replyOf(
-  id: string,
-  transition: Transition | null,
-  accept: (subscription: Subscription) => OperationReply,
-): OperationReply {
-  if (transition === null) return refusalReply(notFound(id));
-  const { subscription, refusal: why } = transition;
-  return why === null ? accept(subscription) : refusalReply(why);
 }

@@ -103,7 +103,7 @@ const acknowledging = {
   body: ackInput,
   responses: {
     200: acknowledged,
-    ...refusals(...(["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED", "INVALID_OFFSET"] as const)),
+    ...refusals("TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED", "INVALID_OFFSET"),
   },
 } as const;
 

@@ -1,6 +1,6 @@
 import { parseOffset } from "../headers.ts";
 import { allAcked, type EndsByPath, isOfEarlierLife, type Look, relinked, told } from "./links.ts";
-import { refusal, type SubscriptionRefusal } from "./refusal.ts";
+import { fenced, refusal, type SubscriptionRefusal } from "./refusal.ts";
 import type { Ack, Link, Subscription, WakeRef } from "./state.ts";
 import { afterDelivery, firstPending, isInFlight, looked, nextRetry, woken } from "./wake-transitions.ts";
 
@@ -68,8 +68,7 @@ export function acked(
   look: Look,
   next: Next,
 ): Transition {
-  const fence = fenced(subscription, ref);
-  if (fence !== null) return refused(subscription, fence);
+  if (!isHeld(subscription, ref)) return refused(subscription, fenced);
   const before = isAll ? allAcked(subscription.links) : subscription.links;
   const links = afterAcks(before, acks, look.ends);
   if ("code" in links) return refused(subscription, links);
@@ -98,15 +97,13 @@ function ended(subscription: Subscription, look: Look, { wakeId, now, random }: 
 /** Releases the wake. There is a new one if there is work (§7.2). */
 export function released(subscription: Subscription, ref: WakeRef, look: Look, next: Next): Transition {
   if (subscription.configuration.type !== "pull-wake") return wrongType(subscription);
-  const fence = fenced(subscription, ref);
-  if (fence !== null) return refused(subscription, fence);
+  if (!isHeld(subscription, ref)) return refused(subscription, fenced);
   return accepted(ended(subscription, look, next));
 }
 
-/** A request about another wake than the one in flight, or about an unclaimed one, is late (§7.3). */
-export function fenced(subscription: Subscription, ref: WakeRef): SubscriptionRefusal | null {
-  const isHeld = isInFlight(subscription, ref, subscription.wake) && subscription.wake.lease !== null;
-  return isHeld ? null : refusal("FENCED", "This wake is not the one in flight any more.");
+/** Whether `ref` names the wake in flight, and that wake is leased. Otherwise a request about it is late (§7.3). */
+function isHeld(subscription: Subscription, ref: WakeRef): boolean {
+  return isInFlight(subscription, ref, subscription.wake) && subscription.wake.lease !== null;
 }
 
 /** Only workers of the type `pull-wake` claim, and only webhooks are called. */
@@ -164,10 +161,10 @@ function leased(
   );
 }
 
-function accepted(subscription: Subscription): Transition {
+export function accepted(subscription: Subscription): Transition {
   return { subscription, refusal: null };
 }
 
-function refused(subscription: Subscription, why: SubscriptionRefusal): Transition {
+export function refused(subscription: Subscription, why: SubscriptionRefusal): Transition {
   return { subscription, refusal: why };
 }

@@ -1,12 +1,13 @@
 import { describe, expect, it } from "vitest";
+import { formatOffset } from "../../../src/streams/headers.ts";
 import {
   firstLinks,
   isMatched,
   linked,
-  linkInfos,
   relinked,
   unlinked,
 } from "../../../src/streams/subscriptions/links.ts";
+import { currentStreams } from "../../../src/streams/subscriptions/view.ts";
 import { looked } from "../../../src/streams/subscriptions/wake-transitions.ts";
 import { endsOf, LOG, lookAt, pull, subscriptionOf, webhook } from "./fixture.ts";
 
@@ -110,10 +111,11 @@ describe("pending work", () => {
       ["events/a", { log: LOG, start: 0, fresh: 0, earliest: 9, tail: 9 }],
       ["x", { log: LOG, start: 0, fresh: 0, earliest: 0, tail: 9 }],
     ]);
-    const infos = linkInfos([glob("events/a", 2), explicit("x", 3)], ends);
-    expect(infos).toEqual([
-      { path: "events/a", linkType: "glob", acked: 2, tail: 9, hasPending: false },
-      { path: "x", linkType: "explicit", acked: 3, tail: 9, hasPending: true },
+    const subscription = subscriptionOf(webhook, { links: [glob("events/a", 2), explicit("x", 3)] });
+    const tail_offset = formatOffset(9);
+    expect(currentStreams(subscription, ends)).toEqual([
+      { path: "events/a", link_type: "glob", acked_offset: formatOffset(2), tail_offset, has_pending: false },
+      { path: "x", link_type: "explicit", acked_offset: formatOffset(3), tail_offset, has_pending: true },
     ]);
   });
 

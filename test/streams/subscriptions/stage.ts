@@ -4,7 +4,7 @@ import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
 import type { Operation, OperationReply } from "../../../src/streams/subscriptions/operation.ts";
 import type { Subscription } from "../../../src/streams/subscriptions/state.ts";
-import { Documents, Store } from "../../../src/streams/subscriptions/store.ts";
+import { Store } from "../../../src/streams/subscriptions/store.ts";
 import { Subscriptions } from "../../../src/streams/subscriptions/subscriptions.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 
@@ -98,13 +98,12 @@ export class Stage {
   /** Creates a subscription with this body. */
   put(id: string, body: Readonly<Record<string, unknown>>, prefix = ""): Promise<OperationReply> {
     const { configuration, acks } = subscriptionInput.parse({ lease_ttl_ms: 10_000, ...body });
-    const wanted = { id, prefix, configuration, streamRoot: STREAM_ROOT };
-    return this.operate(acks === null ? { kind: "put", ...wanted } : { kind: "begin", ...wanted, acks });
+    return this.operate({ kind: "put", id, prefix, configuration, streamRoot: STREAM_ROOT, acks });
   }
 
   /** The subscription as it is replicated. */
   async stored(id: string): Promise<Subscription> {
-    const stored = await new Store(new Documents(this.backing)).get(id);
+    const stored = await new Store(this.backing).get(id);
     if (stored === null) throw new Error(`there is no subscription ${id}`);
     return stored.subscription;
   }

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { LOG_NAME_LENGTH_MAX } from "../../../src/log/limits.ts";
 import { LINKS_MAX, subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
-import { Documents, Store } from "../../../src/streams/subscriptions/store.ts";
+import { Store } from "../../../src/streams/subscriptions/store.ts";
 import { subscriptionOf } from "./fixture.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 
 const LAST = Number.MAX_SAFE_INTEGER;
 
 test("the largest possible subscription is written and read again", async () => {
-  const store = new Store(new Documents(new MemoryBacking()));
+  const store = new Store(new MemoryBacking());
   const streams = Array.from({ length: LINKS_MAX }, (_, i) => String(i).padStart(LOG_NAME_LENGTH_MAX, "s"));
   const configuration = subscriptionInput.parse({
     ...{ type: "webhook", pattern: "p".repeat(LOG_NAME_LENGTH_MAX), streams, lease_ttl_ms: 600_000 },
