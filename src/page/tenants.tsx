@@ -57,13 +57,12 @@ async function find(cluster: Cluster, prefix: string, signal: AbortSignal): Prom
   return tenants;
 }
 
-function Table({
-  tenants,
-  onChange,
-}: {
+interface TableProps {
   readonly tenants: readonly Tenant[];
   readonly onChange: () => void;
-}) {
+}
+
+function Table({ tenants, onChange }: TableProps) {
   const cluster = useTimberline().cluster();
   const mayLimit = useAllows()("admin");
   return (

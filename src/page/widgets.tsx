@@ -18,6 +18,7 @@ export interface Change {
   readonly run: (fields: FormData) => Promise<unknown>;
 }
 
+/** Opens the dialog of a change. */
 const Confirm = createContext<(change: Change) => void>(() => undefined);
 
 /**
@@ -34,12 +35,9 @@ export function DialogHost({ children }: { readonly children: ComponentChildren 
   );
 }
 
-/** Opens the dialog of a change. */
-const useConfirm = (): ((change: Change) => void) => useContext(Confirm);
-
 /** A button that first says what it does, and does it only after a second one. */
 export function ChangeButton({ change }: { readonly change: Change }) {
-  const confirm = useConfirm();
+  const confirm = useContext(Confirm);
   return (
     <button type="button" aria-haspopup="dialog" disabled={change.isDisabled} onClick={() => confirm(change)}>
       {change.name}
@@ -106,7 +104,7 @@ interface MenuProps {
 /** A button with a list of changes. Those that can't be undone stand apart, at its end. */
 export function Menu({ label, of, changes }: MenuProps) {
   const id = useId();
-  const confirm = useConfirm();
+  const confirm = useContext(Confirm);
   if (changes.length === 0) return null;
   const itemsOf = (isFinal: boolean) =>
     changes

@@ -1,6 +1,6 @@
-import type { Log } from "../client/log.ts";
-
 /** What `timberline rehearse` and its Worker agree on. */
+
+import type { Log } from "../client/log.ts";
 
 /** The Worker's objects: binding name to class name. */
 export const trialObjects = {

@@ -1,3 +1,8 @@
+/**
+ * The Worker of `timberline rehearse`: Timberline with probes in the regions, and nodes that can be reset. No other Worker
+ * imports this file, so no variable can turn these on in a normal deployment.
+ */
+
 import { DurableObject } from "cloudflare:workers";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { Timberline } from "../client/timberline.ts";
@@ -9,11 +14,6 @@ import { places, type Region } from "../routing/regions.ts";
 import { abortNode, linkTo, pathOf, paths } from "../transport/calls.ts";
 import usual, { TimberlineNode as UsualNode } from "../worker.ts";
 import { type ProbeOrder, perform, probedLog, trialPaths } from "./protocol.ts";
-
-/**
- * The Worker of `timberline rehearse`: Timberline with probes in the regions, and nodes that can be reset. No other Worker
- * imports this file, so no variable can turn these on in a normal deployment.
- */
 
 export { TimberlineDeliverer } from "../worker.ts";
 

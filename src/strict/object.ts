@@ -10,12 +10,12 @@ type ObjectClass<E> = new (ctx: DurableObjectState, env: E) => DurableObject<unk
 export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectClass<E> {
   return class extends DurableObject<E> {
     readonly #placement: Placement;
-    #life: Life<E>;
+    #instance: Instance<E>;
 
     constructor(ctx: DurableObjectState, env: E) {
       super(ctx, env);
       this.#placement = account.placementOf(ctx.id);
-      this.#life = new Life(Program, ctx, env, this.#placement);
+      this.#instance = new Instance(Program, ctx, env, this.#placement);
     }
 
     override fetch(request: Request): Promise<Response> {
@@ -49,12 +49,14 @@ export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectC
     async #event<T>(billed: number, request: Request | null, handle: Handle<T>): Promise<T> {
       account.used.requests += billed;
       const { updateAt, isMoved } = this.#placement;
-      if (updateAt !== null && updateAt <= performance.now()) this.#life.abort(failures.updated);
+      if (updateAt !== null && updateAt <= performance.now()) this.#instance.abort(failures.updated);
       if (isMoved) {
-        this.#life = this.#life.supersede(() => new Life(Program, this.ctx, this.env, this.#placement));
-        await this.#life.started;
+        this.#instance = this.#instance.supersede(
+          () => new Instance(Program, this.ctx, this.env, this.#placement),
+        );
+        await this.#instance.started;
       }
-      return await this.#life.serve(request, handle);
+      return await this.#instance.serve(request, handle);
     }
   };
 }
@@ -65,7 +67,7 @@ type Handle<T> = (object: DurableObject<unknown>) => Promise<T>;
 const leftSockets = new WeakSet<WebSocket>();
 
 /** One instance of the program's class. An object has two for a while if the platform moves it. */
-class Life<E extends object> {
+class Instance<E extends object> {
   /** Resolves when the instance takes events. */
   started: Promise<unknown> = Promise.resolve();
   readonly #real: DurableObjectState;
@@ -74,7 +76,7 @@ class Life<E extends object> {
   readonly #object: DurableObject<unknown>;
   /** Each fails one event that is under way. */
   readonly #events = new Set<(error: Error) => void>();
-  #successor: Life<E> | null = null;
+  #successor: Instance<E> | null = null;
   #hasWritten = false;
 
   constructor(Program: ObjectClass<E>, real: DurableObjectState, env: E, placement: Placement) {
@@ -99,7 +101,7 @@ class Life<E extends object> {
   }
 
   /** This life gets no more events, but goes on with those that it has. Returns the next life. */
-  supersede(start: () => Life<E>): Life<E> {
+  supersede(start: () => Instance<E>): Instance<E> {
     for (const socket of this.#real.getWebSockets()) {
       leftSockets.add(socket);
       if (socket.readyState === WebSocket.OPEN) socket.close(1012, failures.moved);

@@ -57,13 +57,12 @@ function withChanges(
 /** What a hand-over was for. */
 const causes = { writers: "most appends enter near it", request: "someone asked for it" } as const;
 
-function Changes({
-  changes,
-  status,
-}: {
+interface ChangesProps {
   readonly changes: readonly Change[];
   readonly status: ClusterStatus;
-}) {
+}
+
+function Changes({ changes, status }: ChangesProps) {
   const { term, leader, commitIndex, lastHandOver } = status;
   return (
     <section class="card changes" aria-labelledby="changes">

@@ -16,7 +16,40 @@ export function Logs({ rest: name }: ViewProps) {
 /** A search begins when nothing was typed for this long, ms. */
 const typingMs = 200;
 
+/** Logs on a page of the list. */
+const pageSize = 50;
+/** Logs of one answer, if all are needed. */
+const answerSize = 1_000;
+
+/** The ways to sort the list, and what a person calls them. */
+const orders = { name: "By name", size: "Largest first", change: "Last changed first" } as const;
+
+type Order = keyof typeof orders;
+
+/** How often a page is asked for, ms: less often if that takes the facts of all logs. It wakes no node. */
+const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
+
+/** A place in the list of logs. */
+interface ListPlace {
+  readonly order: Order;
+  /** How the names begin; null: as the token allows. */
+  readonly prefix: string | null;
+  readonly contains: string;
+  /** The cursors of the pages from the second one up to this one. */
+  readonly cursors: readonly string[];
+}
+
 const start: ListPlace = { order: "name", prefix: null, contains: "", cursors: [] };
+
+interface ListedLog extends LogDescription {
+  /** Records a second since the answer before; null: there was none. */
+  readonly rate: number | null;
+}
+
+interface LogsAt extends LogsPage {
+  readonly place: ListPlace;
+  readonly logs: readonly ListedLog[];
+}
 
 /** All logs, a page at a time, found by their names, their size or their last change. */
 function LogList() {
@@ -203,39 +236,6 @@ function NewLog({ prefix }: { readonly prefix: string }) {
     },
   };
   return useAllows()("admin", prefix) ? <ChangeButton change={create} /> : null;
-}
-
-/** Logs on a page of the list. */
-const pageSize = 50;
-/** Logs of one answer, if all are needed. */
-const answerSize = 1_000;
-
-/** The ways to sort the list, and what a person calls them. */
-const orders = { name: "By name", size: "Largest first", change: "Last changed first" } as const;
-
-type Order = keyof typeof orders;
-
-/** How often a page is asked for, ms: less often if that takes the facts of all logs. It wakes no node. */
-const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
-
-/** A place in the list of logs. */
-interface ListPlace {
-  readonly order: Order;
-  /** How the names begin; null: as the token allows. */
-  readonly prefix: string | null;
-  readonly contains: string;
-  /** The cursors of the pages from the second one up to this one. */
-  readonly cursors: readonly string[];
-}
-
-interface ListedLog extends LogDescription {
-  /** Records a second since the answer before; null: there was none. */
-  readonly rate: number | null;
-}
-
-interface LogsAt extends LogsPage {
-  readonly place: ListPlace;
-  readonly logs: readonly ListedLog[];
 }
 
 /** A page of the list, again and again. */

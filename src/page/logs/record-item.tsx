@@ -86,11 +86,11 @@ function showFromStart(item: Element | null | undefined): void {
 }
 
 /** Gives the value to the person as a file, byte for byte. */
-function save(record: ShownRecord): void {
-  const { name, blob } = fileOf(record);
+function save({ seq, json, data, bytes }: LogRecord): void {
+  const ending = bytes !== undefined ? "bin" : data !== undefined ? "txt" : "json";
   const link = document.createElement("a");
-  link.href = URL.createObjectURL(blob);
-  link.download = name;
+  link.href = URL.createObjectURL(new Blob([bytes ?? data ?? JSON.stringify(json)]));
+  link.download = `record-${seq}.${ending}`;
   link.click();
   URL.revokeObjectURL(link.href);
 }
@@ -124,16 +124,6 @@ export function shownOf(record: LogRecord): ShownRecord {
 /** The value for people: JSON in lines. */
 function prettyText({ json, text }: ShownRecord): string {
   return json === undefined ? text : visibleLines(JSON.stringify(json, null, 2));
-}
-
-/** The value as a file, and its name. */
-function fileOf({ seq, json, data, bytes }: LogRecord): {
-  readonly name: string;
-  readonly blob: Blob;
-} {
-  if (bytes !== undefined) return { name: `record-${seq}.bin`, blob: new Blob([bytes]) };
-  if (data !== undefined) return { name: `record-${seq}.txt`, blob: new Blob([data]) };
-  return { name: `record-${seq}.json`, blob: new Blob([JSON.stringify(json)]) };
 }
 
 /** Whether its value, a header or its number contains the text, which is in lower case. */

@@ -218,7 +218,7 @@ export function useRecords(log: Log, description: LogDescription): Reading {
     const reading =
       place.kind === "page"
         ? readPlace(log, place, stop.signal, show)
-        : followEnd(log, fewOf(description), stop.signal, show);
+        : followEnd(log, firstCount(description), stop.signal, show);
     reading.catch((error) => show({ error }));
     return () => stop.abort();
   }, [log.name, place]);
@@ -238,14 +238,14 @@ export function useRecords(log: Log, description: LogDescription): Reading {
 }
 
 /** How many of its last records a live log begins with: fewer if they are large. */
-function fewOf({ bytes, earliest, tail }: LogDescription): number {
+function firstCount({ bytes, earliest, tail }: LogDescription): number {
   const average = bytes / Math.max(1, tail - earliest);
   return Math.ceil(Math.min(pageSize, beginBytes / Math.max(1, average)));
 }
 
 async function followEnd(
   log: Log,
-  few: number,
+  length: number,
   signal: AbortSignal,
   show: (part: Partial<Shown>) => void,
 ): Promise<void> {
@@ -257,7 +257,7 @@ async function followEnd(
     show({ records: [...last] });
   };
   try {
-    for await (const record of log.tail({ from: { last: few }, consistency: "local", signal })) {
+    for await (const record of log.tail({ from: { last: length }, consistency: "local", signal })) {
       const shown = shownOf(record);
       last.push(shown);
       characters += shown.text.length;

@@ -112,7 +112,9 @@ function optionsFor(
     series: [
       {},
       ...lines.map((_, at) => ({
-        ...{ stroke: colourOf(`.line-${at % colours}`), width: 1.5, points: { show: false } },
+        stroke: colourOf(`.line-${at % colours}`),
+        width: 1.5,
+        points: { show: false },
       })),
     ],
     hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },

@@ -48,7 +48,7 @@ interface Sample {
 }
 
 /** How long samples are kept, s. */
-export const spanS = 300;
+const spanS = 300;
 /** After a longer time without an answer the lines have a gap, ms. A member that hangs delays an answer by 5 s. */
 const gapMs = 10_000;
 
