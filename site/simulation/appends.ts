@@ -16,11 +16,11 @@ interface AppendContext {
   readonly raft: Raft;
   readonly log: readonly Entry[];
   readonly waiting: Waiting;
-  /** ms */
+  /** The node's time, ms. */
   readonly now: number;
 }
 
-/** Serves a client's append. Like `src/node/requests/serve-command.ts`, it answers only once that is true. */
+/** Serves a client's append. Like `src/node/requests/serve-command.ts`, it answers only when the outcome is certain. */
 export function serveAppend(
   { raft, log, waiting, now }: AppendContext,
   { text, producer }: AppendRequest,
@@ -33,7 +33,7 @@ export function serveAppend(
   }
   const decision = decideRecord(text, producer, log, now);
   if (decision.kind === "answer") {
-    // The record is there already. That is true only if this node still leads.
+    // The record is there already. The node may say so only if it still leads.
     const context = raft.read(raft.state.lastIndex);
     if (context === "not-leader") refuse();
     else waiting.forRead(context, (isTrue) => (isTrue ? answer(replyOf(decision.outcome)) : refuse()));
@@ -90,7 +90,7 @@ export class Waiting {
   }
 }
 
-/** The one log of this world. It was always there. */
+/** The one log of this world. It exists from the beginning. */
 const life: Life = {
   id: toIndex(0),
   name: "log",

@@ -5,17 +5,17 @@ import type { Agenda, AppendReply, AppendRequest, Reply } from "./network.ts";
 /** How long the client waits for an answer before it asks the next node, ms. */
 const PATIENCE_MS = 1_800;
 
-/** How long it waits if there is no leader, ms. */
+/** How long the client waits if there is no leader, ms. */
 const PAUSE_MS = 200;
 
 /** What the client knows about a record that it wants in the log. */
 interface Wish {
   readonly text: string;
-  /** Which record of this client it is. It stays the same when the client asks again. */
+  /** The client's own number for the record. It stays the same when the client asks again. */
   readonly seq: number;
   /** How often the client has asked. */
   attempts: number;
-  /** Where it is in the log; null: the client does not know. */
+  /** Where the record is in the log; null: the client does not know. */
   place: Seq | null;
 }
 
@@ -41,7 +41,7 @@ export class Client {
     this.#setup = setup;
   }
 
-  /** The record that it waits for. */
+  /** The record that the client waits for. */
   get open(): Wish | null {
     return this.wishes.find(({ place }) => place === null) ?? null;
   }

@@ -5,20 +5,20 @@ import { type Action, World } from "./world.ts";
 /** A part of a story. Time passes until something has happened, then the story stops and says what it was. */
 interface Beat {
   readonly until: (world: World) => boolean;
-  /** Done as soon as that holds, before the story stops. */
+  /** Actions that run as soon as it has happened, before the story stops. */
   readonly next?: readonly Action[];
   /** One to three sentences. */
   readonly text: string;
 }
 
-/** A scenario. It begins in a cluster at rest, with the record A in its log. */
+/** A scenario. It begins in a settled cluster, with the record A in its log. */
 export interface Story {
-  /** Its part of the address. */
+  /** The story's part of the address. */
   readonly id: string;
   readonly title: string;
   /** The nodes: the first leads at the beginning, and if it is lost, the second campaigns first. */
   readonly order: readonly NodeId[];
-  /** What is so at the beginning, and what happens first. */
+  /** The situation at the beginning, and what happens first. */
   readonly intro: string;
   readonly opening: readonly Action[];
   readonly beats: readonly Beat[];
@@ -58,16 +58,14 @@ export function agree({ servers, committed }: World): boolean {
   );
 }
 
-/** What the visitor did, and when: after so many events, at this time. */
+/** What the visitor did, and when: the number of events before it, and its time. */
 interface Cue {
   readonly steps: number;
   readonly at: number;
   readonly action: Action;
 }
 
-/**
- * A run that can be set back. It keeps no copies: to go back it begins again, and repeats what the visitor did until then.
- */
+/** A run that can be rewound. It keeps no copies: to go back it begins again, and repeats what the visitor did until then. */
 export class Film {
   readonly story: Story;
   #run: Run;
@@ -85,7 +83,7 @@ export class Film {
     return this.#run;
   }
 
-  /** Since the story began, ms. */
+  /** The time since the story began, ms. */
   get now(): number {
     return this.#run.world.now - this.#run.beganAt;
   }
@@ -95,7 +93,7 @@ export class Film {
     return Math.max(this.#end, this.now);
   }
 
-  /** Goes on, but not beyond the end of a beat. True: it has come to one. */
+  /** Plays on, but not beyond the end of a beat. Returns whether it has reached one. */
   play(ms: number): boolean {
     const { beatEnds, world } = this.#run;
     const { length } = beatEnds;
@@ -136,7 +134,7 @@ export class Film {
     this.#run.world.rest(until);
   }
 
-  /** The visitor changes something now. What came after this moment did not happen. */
+  /** The visitor changes something now. Everything after this moment is discarded. */
   act(action: Action): void {
     const { steps, world } = this.#run;
     this.#cues = [...this.#cues.slice(0, this.#repeated), { steps, at: world.now, action }];
@@ -167,7 +165,10 @@ export class Film {
   }
 }
 
-/** The same numbers in each run, so that a story can be told. They differ little, so that the nodes keep their order. */
+/**
+ * Random numbers that are the same in each run, so that a story can be told. They differ little, so that the nodes keep their
+ * order.
+ */
 function draws(): () => number {
   let last = 0;
   return () => {
@@ -184,7 +185,7 @@ export class Run {
   readonly beganAt: number;
   /** How many events there were since. */
   steps = 0;
-  /** After how many events each beat ended that is over. */
+  /** For each finished beat, the number of events at its end. */
   readonly beatEnds: number[] = [];
   /** The visitor has changed something, so the story may not be true any more. */
   isLeft = false;
@@ -198,7 +199,7 @@ export class Run {
     for (const action of story.opening) this.world.act(action);
   }
 
-  /** Whether the story does not stop any more. */
+  /** Whether the story has no more stops. */
   get isOver(): boolean {
     return this.isLeft || this.beatEnds.length === this.story.beats.length;
   }

@@ -2,7 +2,7 @@ import type { ProducerTuple, Seq } from "../../src/log/types.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 
-/** How long lost mail stays to be seen, ms. */
+/** How long lost mail stays visible, ms. */
 const LOST_MS = 60;
 
 /** Something on its way from one place to another. */
@@ -47,14 +47,14 @@ export class Network {
     this.#sent += 1;
     const flight: Flight = { id: this.#sent, from, to, mail, leftAt: now, arrivesAt: now + ms, lostAt: null };
     this.flights.add(flight);
-    // It is seen to leave, and to get no further than the middle.
+    // The mail leaves visibly, and gets no further than the middle.
     if (this.isCut(from, to)) this.#agenda.after(ms / 2, () => this.#lose(flight));
     this.#agenda.after(ms, () => {
       if (flight.lostAt === null && this.flights.delete(flight)) this.#deliver(flight);
     });
   }
 
-  /** What is on its way over the link is lost too. */
+  /** Cuts a link. Mail that is on its way over it is lost too. */
   cut(a: NodeId, b: NodeId): void {
     this.#cut.add(linkOf(a, b));
     for (const flight of this.flights) {
@@ -91,7 +91,7 @@ export type Reply =
   | { readonly kind: "appended"; readonly seq: Seq; readonly duplicate: boolean }
   /** `leader` is the node that leads as far as this one knows. */
   | { readonly kind: "not-leader"; readonly leader: NodeId | null }
-  /** Another entry has taken its place, so it will never be in the log by this request. */
+  /** Another entry has taken its place, so this request will never put it into the log. */
   | { readonly kind: "superseded" };
 
 export interface AppendReply {
@@ -112,10 +112,10 @@ interface Task {
 /** The clock of the simulated world, in ms. Time passes only from one event to the next, so a run can be repeated. */
 export class Agenda {
   now = 0;
-  /** In the order in which they happen. */
+  /** The tasks, in the order in which they happen. */
   readonly #tasks: Task[] = [];
 
-  /** Lets `run` happen after `ms`, and after all that is already planned for then. Gives a way to cancel it. */
+  /** Lets `run` happen after `ms`, after everything that is already planned for then. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void {
     const task = { at: this.now + ms, run };
     const later = this.#tasks.findIndex(({ at }) => at > task.at);

@@ -4,7 +4,7 @@ import { Logs } from "./logs.tsx";
 import { isRoutine, Stage } from "./stage.tsx";
 import type { Action, World } from "./world.ts";
 
-/** Lines that fit into a short list. */
+/** How many lines fit into a short list. */
 const LINES = 10;
 
 const recentLines = ({ lines }: World) => lines.map(({ text }, number) => ({ number, text })).slice(-LINES);
@@ -55,7 +55,7 @@ interface CaptionProps extends Omit<PlayerProps, "story"> {
   readonly playback: Playback;
 }
 
-/** What has just happened, in words, and the way on. */
+/** What has just happened, in words, and the button to continue. */
 function Caption({ playback, title, next }: CaptionProps) {
   const { film, isPlaying, toggle, back } = playback;
   const { story, run } = film;
@@ -100,7 +100,7 @@ const speeds = [
   [3, "fast"],
 ] as const;
 
-/** The clock of the world: it can be set back, stepped, and slowed. */
+/** The clock of the world: it can be rewound, stepped, and slowed. */
 function Controls({ playback }: { readonly playback: Playback }) {
   const { film, speed, setSpeed, seek, step } = playback;
   return (
@@ -136,16 +136,16 @@ function Controls({ playback }: { readonly playback: Playback }) {
 /** How many ms pass in the world in one ms of the visitor. */
 const PACE = 1 / 12;
 
-/** How much faster it is while nothing is on its way … */
+/** How much faster time passes while nothing is on its way. */
 const SILENT = 6;
 
-/** … and while a story waits for something, and only heartbeats are on their way. */
+/** How much faster time passes while a story waits, and only heartbeats are on their way. */
 const WAITING = 3;
 
 /** The time between two pictures for a visitor that wants no motion, ms. */
 const STILL_MS = 700;
 
-/** Longer than any part of a story, ms. */
+/** A time longer than any part of a story, ms. */
 const LONG = 60_000;
 
 interface Playback {

@@ -39,10 +39,10 @@ export class Server {
   readonly clock: LocalClock;
   readonly disk = new Disk();
   readonly #setup: ServerSetup;
-  /** One core is one life of the process. What was planned in an earlier life does not happen. */
+  /** The core of the running process. A crash cancels everything that an earlier core has planned. */
   #raft: Raft | null = null;
   #waiting = new Waiting();
-  /** Mail that waits until all that was written before is durable. */
+  /** Mail that waits until all earlier writes are durable. */
   #outbox: [to: NodeId, mail: Mail][] = [];
   #syncs = 0;
   #cancelAlarm = (): void => {};
@@ -62,7 +62,7 @@ export class Server {
     return this.#raft?.state ?? null;
   }
 
-  /** Starts, or starts anew, with what is on the disk. */
+  /** Starts or restarts the node with what is on the disk. */
   start(): void {
     this.crash();
     const { id, size, options, random, trace } = this.#setup;
@@ -81,7 +81,7 @@ export class Server {
     this.#armAlarm();
   }
 
-  /** Its memory is lost, with all that was not durable yet and all that was not sent yet. */
+  /** Crashes the node. It loses its memory, the writes that were not durable, and the mail that was not sent. */
   crash(): void {
     this.#raft = null;
     this.#waiting = new Waiting();
@@ -91,7 +91,7 @@ export class Server {
     this.disk.crash();
   }
 
-  /** Its clock runs at another rate from now on. */
+  /** The node's clock runs at another rate from now on. */
   skew(rate: number): void {
     this.clock.rate = rate;
     this.#armAlarm();
@@ -135,7 +135,9 @@ export class Server {
     return { wrote: persist !== null, reads: afterPersist.reads };
   }
 
-  /** Two events, because a node can die between them: first the data is durable, then its messages leave. */
+  /**
+   * Waits for the disk in two events, because a node can die between them: first the data is durable, then its messages leave.
+   */
   #awaitDisk(raft: Raft): void {
     const durable = this.disk.sync();
     const mark = raft.mark();
@@ -163,7 +165,7 @@ export class Server {
     this.#cancelAlarm = this.#plan(raft, this.clock.msUntil(at), ring);
   }
 
-  /** Lets something happen later, unless this life of the process is over by then. */
+  /** Lets something happen later, unless the node crashes first. */
   #plan(raft: Raft, ms: number, run: () => void): () => void {
     return this.#setup.agenda.after(ms, () => {
       if (this.#raft === raft) run();
@@ -204,7 +206,7 @@ class Disk implements LogReader {
     this.#written = { hardState: hardState ?? this.#written.hardState, log: [...kept, ...append] };
   }
 
-  /** Gives a function to call when all that is written by now is durable. */
+  /** Returns a function to call when all writes so far are durable. */
   sync(): () => void {
     const image = this.#written;
     return () => {

@@ -39,7 +39,7 @@ export function Stage({ world, act }: StageProps) {
 /** The longest time that a node waits for its leader, ms. */
 const timeoutMaxMs = 2 * options.electionTimeoutMs;
 
-/** How much is left of the time that a node waits for its leader: a part of 1. A leader waits for none. */
+/** The share of its election timeout that a node has left, from 0 to 1. A leader waits for none. */
 function patienceOf({ state, clock }: Server): number {
   if (state === null) return 0;
   if (state.role.name === "leader") return 1;
@@ -128,7 +128,7 @@ interface FlightMarkProps {
   readonly committed: number;
 }
 
-/** A message on its way. What it says stands in the lines beside the picture too. */
+/** A message on its way. The lines beside the picture say the same. */
 function FlightMark({ flight, size, now, committed }: FlightMarkProps) {
   const { mail, lostAt } = flight;
   const label = lostAt === null ? labelOf(mail, committed) : "×";
@@ -155,7 +155,7 @@ export function isRoutine(mail: Mail, committed: number): boolean {
   return mail.type === "AppendEntriesAccepted" && mail.matchIndex <= committed;
 }
 
-/** What stands on a message in the picture. Empty: it is drawn as a dot. */
+/** The label of a message in the picture. Empty: it is drawn as a dot. */
 function labelOf(mail: Mail, committed: number): string {
   if (isRoutine(mail, committed)) return "";
   switch (mail.type) {
@@ -204,7 +204,7 @@ function placeOf(id: NodeId, size: number): Point {
 /** The height of the picture: there are words below the lowest node. */
 const heightFor = (size: number): number => placeOf(Math.ceil((size + 1) / 2), size).y + RADIUS + 30;
 
-/** The size of a message in the picture, by what stands on it. */
+/** The size of a message in the picture, by its label. */
 const widthOf = (label: string): number => 12 + 7 * label.length;
 
 const MARK_HEIGHT = 20;

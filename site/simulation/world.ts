@@ -5,7 +5,10 @@ import { Client } from "./client.ts";
 import { Agenda, CLIENT, type Flight, Network } from "./network.ts";
 import { Server } from "./server.ts";
 
-/** As in production, but for the times, which are shorter than between regions, and for sleep, which would hide the heartbeats. */
+/**
+ * The options of production, with two changes: the times are shorter than between regions, and sleep is off, because it would
+ * hide the heartbeats.
+ */
 export const options: Omit<Options, "rank" | "ranks"> = {
   electionTimeoutMs: 800,
   heartbeatMs: 200,
@@ -32,7 +35,7 @@ interface WorldSetup {
   readonly random: () => number;
 }
 
-/** How long dropped entries stay to be seen, ms. */
+/** How long dropped entries stay visible, ms. */
 const DROPPED_MS = 500;
 
 /** Entries that a node has removed, because they were never committed. */
@@ -88,7 +91,7 @@ export class World {
     return this.#agenda.nextAt;
   }
 
-  /** All that was ever committed, whichever node knows it. */
+  /** Every entry that was ever committed, on any node. */
   get committed(): readonly Entry[] {
     return this.#committed;
   }
@@ -148,7 +151,7 @@ export class World {
     else this.server(to).receive(mail);
   }
 
-  /** The core has not written yet what follows from the event. */
+  /** Notes an event of the core, before its consequences are written. */
   #note(node: NodeId, event: RaftEvent): void {
     const { log } = this.server(node).disk;
     this.#tell(tellEvent(node, event, log));

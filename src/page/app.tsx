@@ -70,7 +70,7 @@ export function App() {
         {view.isPublic ? (
           shown
         ) : refusal === null ? (
-          // Another client begins anew: nothing goes on with an old token.
+          // The key restarts the views with each new client, so nothing continues with an old token.
           <ClusterWatch
             key={`${cluster} ${token}`}
             silentSince={silentSince}
@@ -176,7 +176,7 @@ function TokenForm({ reason, hadToken, onEnter }: TokenFormProps) {
   );
 }
 
-/** In the order of the navigation. The first one is shown at first. */
+/** The views in the order of the navigation. The first one is the default. */
 const views: readonly [View, ...View[]] = [
   {
     name: "cluster",

@@ -5,7 +5,7 @@ import { healthOf, lacksMajority } from "../wording/health.ts";
 import { type Asked, useAnswer, usePace } from "./hooks.ts";
 import { useTimberline } from "./session.ts";
 
-/** How long a node may take to say how it is, ms. One that takes longer counts as silent. */
+/** How long a node may take to say how it is, ms. A slower node counts as silent. */
 const nodeMs = 3_000;
 /** A status is old if the next one is later than this, ms. */
 const lateMs = 5_000;
@@ -37,7 +37,7 @@ interface WatchProps extends Pick<ClusterNow, "silentSince"> {
   readonly children: ComponentChildren;
 }
 
-/** Watches the cluster for all that is in it. */
+/** Watches the cluster for its children. */
 export function ClusterWatch({ silentSince, everyMs, children }: WatchProps) {
   const client = useTimberline();
   const asked = useAnswer(

@@ -4,11 +4,11 @@ import type { Timberline } from "../client/timberline.ts";
 import { attendedMs, unattendedEveryMs } from "./paces.ts";
 import { useTimberline } from "./session.ts";
 
-/** What a question has brought so far. */
+/** The result of `useAnswer` so far. */
 export interface Asked<T> {
   /** The last answer; undefined: there is none yet. */
   readonly value?: T;
-  /** Why the last attempt was refused or failed; undefined: it was not. That the API does not answer is said by `Verdict`. */
+  /** Why the last attempt was refused or failed; undefined: it was not. `Verdict` reports an API that does not answer. */
   readonly error?: unknown;
   /** Asks again at once. */
   readonly again: () => void;
@@ -41,7 +41,7 @@ export function useAnswer<T>(
       } catch (error) {
         const isUnreached = isProblem(error, "unreachable");
         if (isUnreached) pauseMs = unreachedMs;
-        // The token stays the same.
+        // A retry can't help, because the token stays the same.
         if (isProblem(error, "forbidden")) pauseMs = undefined;
         if (!isUnreached && !stop.signal.aborted) setAnswer((before) => ({ ...before, error }));
       }
@@ -114,7 +114,7 @@ interface Kept<T, H> {
 /** A history for each client, which outlives the view that shows it. */
 export type Histories<T, H> = WeakMap<Timberline, Kept<T, H>>;
 
-/** What `add` makes of each two answers that follow each other. A view that comes back goes on with its history. */
+/** A history that `add` builds from each pair of successive answers. A view that is opened again continues its history. */
 export function useHistory<T, H>(
   histories: Histories<T, H>,
   answer: T | undefined,

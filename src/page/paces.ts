@@ -1,6 +1,9 @@
-/** How often the page asks. Each question is billed: a status each second would spend the free plan's day in nine hours. */
+/**
+ * How often the page asks. Each question is billed: a status each second would use up the free plan's daily requests in nine
+ * hours.
+ */
 
-/** How often the nodes are asked how they are, ms: in the view that shows them, and in the others. */
+/** How often the nodes are asked how they are, ms: in the view that shows them, and in the other views. */
 export const watchMs = { nodes: 1_000, others: 5_000 };
 
 /** The page counts as used for this long after the last key or move of the pointer. */

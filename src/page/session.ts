@@ -4,7 +4,7 @@ import { isProblem, TimberlineError } from "../client/errors.ts";
 import { Timberline } from "../client/timberline.ts";
 import { signedPermissions } from "../wording/settings.ts";
 
-/** The page is part of the API that it shows, wherever that is: its files are at `page/`. */
+/** The address of the API. The page is part of it, with its files at `page/`. */
 export const url = new URL("..", import.meta.url);
 
 const storageKey = "timberline.token";
@@ -41,7 +41,7 @@ export function connect(
       // A proxy may answer in place of the API.
       const isAnswered = status !== null && !isProblem(error, "unexpected-answer");
       if (isAnswered) answeredAt = now;
-      // Of several requests, the one that began last tells most.
+      // A failure counts only if no answer has come since its request began.
       if (isAnswered || (!wasAborted(error) && answeredAt < now - durationMs)) onContact(isAnswered);
       if (status === 401) onRefused(messageOf(error));
       // The first view is the cluster. Users of some logs may not see that, and begin with their logs.
@@ -100,7 +100,7 @@ export function useAddress(): readonly string[] {
   return hash.replace(/^#\/?/, "").split("/").map(decoded);
 }
 
-/** The address may have been typed. */
+/** Decodes a part of the address, which a person may have typed wrongly. */
 function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
@@ -121,9 +121,9 @@ export interface ViewProps {
 export interface View {
   readonly name: string;
   readonly title: string;
-  /** It asks the cluster for nothing, so it is also there without a token. */
+  /** The view asks the cluster for nothing, so it also works without a token. */
   readonly isPublic?: true;
-  /** It is not in the navigation: others link to it. */
+  /** The view is not in the navigation: other views link to it. */
   readonly isAside?: true;
   readonly load: () => Promise<ComponentType<ViewProps>>;
 }

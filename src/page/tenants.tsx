@@ -5,10 +5,10 @@ import { useAnswer } from "./hooks.ts";
 import { useAllows, usePrefix, useTimberline } from "./session.ts";
 import { type Change, ChangeButton, Failure } from "./widgets.tsx";
 
-/** Rows of the table. Any other tenant can be looked up. */
+/** The most rows of the table. Any other tenant can be looked up. */
 const shownMax = 100;
 
-/** Who uses what. It asks only when a person wants it, because the nodes count all logs for each answer. */
+/** The view of what each tenant uses. It asks only on demand, because the nodes count all logs for each answer. */
 export function Tenants() {
   const cluster = useTimberline().cluster();
   const own = usePrefix();
@@ -110,7 +110,7 @@ const fields: readonly (readonly [name: keyof Limits, label: string, unit: numbe
 
 const limit = (cluster: Cluster, { prefix, limits }: Tenant, onDone: () => void): Change => ({
   name: "Set limits",
-  says: `They hold at once for all tokens whose prefixes begin with ${prefix}. An empty field sets no limit. Nothing is deleted.`,
+  says: `The limits apply at once to all tokens whose prefixes begin with ${prefix}. An empty field sets no limit. Nothing is deleted.`,
   fields: fields.map(([name, label, unit]) => (
     <label key={name}>
       {label}

@@ -5,13 +5,13 @@ import { messageOf } from "./session.ts";
 
 /** A change that a person confirms in a dialog. */
 export interface Change {
-  /** What the buttons say: the one that opens the dialog, and the one that does it. */
+  /** The text of the button that opens the dialog, and of the button that confirms. */
   readonly name: string;
-  /** What will happen, before it does. */
+  /** The text that says what will happen. */
   readonly says: ComponentChildren;
   /** Fields of the dialog's form. */
   readonly fields?: ComponentChildren;
-  /** It can't be undone. */
+  /** The change can't be undone. */
   readonly isFinal?: boolean;
   readonly isDisabled?: boolean;
   /** If it rejects, the dialog shows why, and stays open. */
@@ -22,8 +22,7 @@ export interface Change {
 const Confirm = createContext<(change: Change) => void>(() => undefined);
 
 /**
- * Shows the dialogs of all that is in it. A dialog does not live where its button is: there it would have the style of a table's
- * cell, and go with the row.
+ * Shows the dialogs of its children. Beside its button, a dialog would get the style of a table cell, and vanish with the row.
  */
 export function DialogHost({ children }: { readonly children: ComponentChildren }) {
   const [change, setChange] = useState<Change | null>(null);
@@ -35,7 +34,7 @@ export function DialogHost({ children }: { readonly children: ComponentChildren 
   );
 }
 
-/** A button that first says what it does, and does it only after a second one. */
+/** A button that opens the dialog of a change. */
 export function ChangeButton({ change }: { readonly change: Change }) {
   const confirm = useContext(Confirm);
   return (
@@ -72,7 +71,7 @@ function Dialog({ name, says, fields, isFinal, run, onClose }: Change & { readon
       ref={dialog}
       aria-label={name}
       onClose={onClose}
-      // Its outcome must be seen.
+      // The dialog stays open while the change runs, so that its outcome is seen.
       onCancel={(event) => isRunning && event.preventDefault()}
     >
       <form onSubmit={submit}>
@@ -96,12 +95,12 @@ function Dialog({ name, says, fields, isFinal, run, onClose }: Change & { readon
 interface MenuProps {
   /** What the button says. */
   readonly label: string;
-  /** What it is about, for those who do not see where it is. */
+  /** What the menu belongs to, for screen readers. */
   readonly of: string;
   readonly changes: readonly Change[];
 }
 
-/** A button with a list of changes. Those that can't be undone stand apart, at its end. */
+/** A button with a list of changes. Changes that can't be undone stand apart, at its end. */
 export function Menu({ label, of, changes }: MenuProps) {
   const id = useId();
   const confirm = useContext(Confirm);

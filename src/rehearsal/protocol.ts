@@ -17,13 +17,15 @@ export const probedLog = "latency";
 /** A request of a client, whose latency is measured. */
 export type Act = "append" | "linearizable" | "local";
 
-/** A probe in `region` does one thing, and answers how long that took, ms. A number is a node, which it only calls. */
+/**
+ * A probe in `region` does one thing, and answers how long that took, ms. If `act` is a number, the probe only calls that node.
+ */
 export interface ProbeOrder {
   readonly region: string;
   readonly act: Act | number;
 }
 
-/** The size of all records of a rehearsal. */
+/** The size of each record in a rehearsal. */
 export const recordBytes = 100;
 
 export function perform(log: Log, act: Act, signal?: AbortSignal): Promise<unknown> {

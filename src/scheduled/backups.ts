@@ -43,20 +43,20 @@ async function backUp(connection: Connection, cluster: string, bucket: R2Bucket,
     await download(connection, cluster, upload);
     await upload.complete();
   } catch (error) {
-    // Else its parts would be paid for until the bucket gives it up, after a week.
+    // Otherwise the uploaded parts would be billed until the bucket drops them, after a week.
     await upload.abort();
     throw error;
   }
 }
 
-/** The name of a backup in the bucket. Those of one cluster sort by time. */
+/** The name of a backup in the bucket. The names of one cluster sort by time. */
 export const keyOf = (cluster: string, at: number): string =>
   `${cluster}/${new Date(at).toISOString()}.backup`;
 
-/** What `keyOf` gives. The bucket may have other objects too. */
+/** Whether a key comes from `keyOf`. The bucket may have other objects too. */
 const isKey = (key: string): boolean => /^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z\.backup$/.test(key);
 
-/** A list of objects has at most 1,000, and the oldest come first. So one list is enough. */
+/** The most backups that can be kept. A listing has at most 1,000 objects, the oldest first, so one listing is enough. */
 const keptMax = 900;
 
 /** Removes backups of a cluster, so that the newest `kept` of them are left: `keptMax` at most. */
@@ -71,7 +71,7 @@ async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promi
 /** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
 const pieceBytes = 8_388_608;
 
-/** A backup that is written to a bucket. It is there only once it is complete. */
+/** A backup that is written to a bucket. It appears there only once it is complete. */
 class Upload implements Destination {
   readonly #upload: R2MultipartUpload;
   readonly #waiting = new Pieces();

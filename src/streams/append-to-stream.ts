@@ -21,7 +21,7 @@ const appendHeaders = z.object({
     .regex(/^[ -~]+$/, "must be printable ASCII")
     .max(WRITER_SEQ_LENGTH_MAX)
     .optional()
-    .openapi({ description: "Must be greater than in every append before, compared as text." }),
+    .openapi({ description: "Must be greater than in every earlier append, compared as text." }),
   "stream-closed": closingHeader,
   ...producerHeaders,
 });
@@ -42,7 +42,7 @@ export const appendRoute: Route = {
   responses: {
     200: { description: "A producer's batch is committed.", headers: headersTold(...progress) },
     204: {
-      description: "It is committed, or was committed before (a producer's retry).",
+      description: "The append is committed, or was committed before (a producer's retry).",
       headers: headersTold(...progress),
     },
     403: {

@@ -38,22 +38,22 @@ const offset = z.string().transform((token, context) => {
 export const createHeaders = z.object({
   "stream-ttl": naturalParameter(0, TTL_SECONDS_MAX)
     .optional()
-    .openapi({ description: "It expires when it was not used for this long, s." }),
+    .openapi({ description: "The stream expires when it was not used for this long, s." }),
   "stream-expires-at": z.iso
     .datetime({ offset: true, message: "must be an RFC 3339 timestamp" })
     .transform((text) => Math.min(Math.max(0, Date.parse(text)), EXPIRES_AT_MAX))
     .optional()
-    .openapi({ description: "It expires then. Not together with `Stream-TTL`." }),
+    .openapi({ description: "When the stream expires. Not together with `Stream-TTL`." }),
   "stream-closed": closingHeader,
   "stream-forked-from": z.string().optional().openapi({
-    description: "Makes it a fork of this stream of the cluster, given by its path on this server.",
+    description: "The source of a fork: the path of another stream of this cluster on this server.",
   }),
   "stream-fork-offset": offset
     .optional()
     .openapi({ description: "Where in its source the fork begins; by default at the source's end." }),
   "stream-fork-sub-offset": naturalParameter()
     .optional()
-    .openapi({ description: "This many messages, or bytes, after `Stream-Fork-Offset`." }),
+    .openapi({ description: "How many messages, or bytes, after `Stream-Fork-Offset` the fork begins." }),
 });
 
 type CreateHeaders = z.infer<typeof createHeaders>;
@@ -67,14 +67,14 @@ export const createRoute: Route = {
   security: [{ bearer: ["admin"] }],
   summary: "Create a stream, or a fork of one",
   description:
-    "Idempotent. The stream begins with the body, whose type is the stream's type for ever. The default type is `application/octet-stream`, or that of a fork's source.",
+    "Idempotent. The stream begins with the body, and keeps the body's type. The default type is `application/octet-stream`; a fork takes the type of its source.",
   tags: ["streams"],
   params: streamParams,
   headers: createHeaders,
   content: { content: messageDocs.given },
   responses: {
-    200: { description: "It exists already, with these settings.", headers: headersTold(...end) },
-    201: { description: "It was created.", headers: headersTold(...end, "Location") },
+    200: { description: "The stream exists already, with these settings.", headers: headersTold(...end) },
+    201: { description: "The stream was created.", headers: headersTold(...end, "Location") },
     409: {
       description:
         "A stream with other settings exists; or the source of a fork is deleted, or has another type.",
@@ -110,7 +110,7 @@ export async function create(c: Context<AppEnv>, api: Api): Promise<Response> {
   });
 }
 
-/** Throws the problem `invalid-request` if both are given. */
+/** When the stream expires. Throws the problem `invalid-request` if both headers are given. */
 export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | "expiresAt"> {
   const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
   if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
@@ -121,13 +121,16 @@ export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | 
 interface ForkWish {
   readonly sourceName: string;
   readonly anchor: number | null;
-  /** Messages, or bytes, after the anchor … */
+  /** How many messages, or bytes, after the anchor the fork begins. */
   readonly subOffset: number;
-  /** … and bytes, if the anchor lies within a record. */
+  /** The anchor's byte, if it lies within a record. */
   readonly byte: number;
 }
 
-/** Null if no fork is asked for. `nameOf` reads a source's path. Throws the problem `invalid-request`. */
+/**
+ * The fork that the headers ask for; null if there is none. `nameOf` reads a source's path. Throws the problem
+ * `invalid-request`.
+ */
 export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkWish | null {
   const {
     "stream-forked-from": from,
@@ -153,7 +156,7 @@ function plain(contentType: string, body: Uint8Array): Beginning {
   return { contentType, records: toRecords(body, contentType), fork: null };
 }
 
-/** An anchor beyond every source, which the leader refuses. It decides on all commands in one order. */
+/** A position beyond every source. The leader refuses it, so all refusals come from one place and in one order. */
 const nowhere = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -214,7 +217,7 @@ async function recordAt(visit: Visit, name: string, seq: number): Promise<Uint8A
   return placed?.record.value ?? null;
 }
 
-/** Throws why a stream was not created. If one of other settings exists, the problem says which ones differ. */
+/** Throws why a stream was not created. If it exists with other settings, the problem says which ones differ. */
 async function explainExisting(visit: Visit, command: CreateCommand, error: unknown): Promise<never> {
   if (!(error instanceof Problem) || error.kind !== "log-exists") throw error;
   // Without an answer, or if its name is only held by its forks, the problem stays as it is.
@@ -233,7 +236,7 @@ function differences({ settings, closed, fork }: CreateCommand, state: LogState)
     ["Stream-Closed", state.closed, closed],
     ["Stream-Forked-From", state.fork?.sourceName ?? null, fork?.sourceName ?? null],
   ] as const;
-  // What a fork does not ask for, it has from its source.
+  // A fork inherits the settings that it does not ask for.
   const differing = compared.filter(([, has, asked]) => has !== asked && (fork === null || asked !== null));
   if (differing.length === 0) return ["it begins at another place of its source"];
   return differing.map(

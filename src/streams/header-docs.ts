@@ -10,12 +10,12 @@ const truth = (description: string) => ({
 export const headerDocs = {
   ETag: text("The tag of exactly these bytes, for `If-None-Match`."),
   Location: text("The URL of the new stream."),
-  "Producer-Epoch": number("The producer's present epoch."),
+  "Producer-Epoch": number("The producer's current epoch."),
   "Producer-Expected-Seq": number("The sequence number of the batch that is missing."),
   "Producer-Received-Seq": number("The sequence number that was sent instead."),
   "Producer-Seq": number("The highest sequence number of the producer in this epoch."),
   "Retry-After": number("When it makes sense to try again, s."),
-  "Stream-Closed": truth("The stream ends here for ever."),
+  "Stream-Closed": truth("The stream is closed, and ends here."),
   "Stream-Cursor": number(
     "For `cursor` of the next request, so that no cache gives a reader the same answer twice.",
   ),
@@ -26,7 +26,7 @@ export const headerDocs = {
   "Stream-Up-To-Date": truth("There are no more messages now."),
 };
 
-/** The documentation of some of them, for an answer. */
+/** The documentation of the named headers. */
 export function headersTold(...names: readonly (keyof typeof headerDocs)[]) {
   return Object.fromEntries(names.map((name) => [name, headerDocs[name]]));
 }

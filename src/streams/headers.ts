@@ -6,14 +6,14 @@ export const closingHeader = z
   .string()
   .optional()
   .transform((value) => value?.toLowerCase() === "true")
-  .openapi({ description: "`true`: the stream is sealed with this, for ever." });
+  .openapi({ description: "`true`: this request closes the stream. That can't be undone." });
 
-/** The end of a stream or of a page, and whether it is the end for ever. */
+/** The end of a stream or of a page, and whether the stream is closed there. */
 export function endHeaders(next: number, closed: boolean): Record<string, string> {
   return { "Stream-Next-Offset": formatOffset(next), ...(closed ? { "Stream-Closed": "true" } : {}) };
 }
 
-/** The state of a producer (§5.2.1): `seq` is that of its newest batch. */
+/** The state of a producer (§5.2.1): `seq` is the number of its newest batch. */
 export function progressHeaders(producer: ProducerTuple | null, seq: number | null): Record<string, string> {
   if (producer === null) return {};
   return { "Producer-Epoch": String(producer.epoch), "Producer-Seq": String(seq ?? producer.seq) };
@@ -30,8 +30,7 @@ const digits = 16;
 const pattern = /^([0-9]{16})_([0-9]{16})$/;
 
 /**
- * The token of a place (§8). Its byte is 0, unless server-sent events of text end within a record, because they send no
- * part of a character.
+ * The token of a place (§8). `byte` is 0, unless server-sent events of text stop within a record: they never split a character.
  */
 export function formatOffset(seq: number, byte = 0): string {
   return [seq, byte].map((number) => String(number).padStart(digits, "0")).join("_");

@@ -18,18 +18,18 @@ export const LONG_POLL_MS = 20_000;
 
 /** A request that follows a stream. */
 export interface Live {
-  /** The page when the request came, and where it began. */
+  /** The first page, read when the request arrived. */
   readonly first: Page;
   readonly start: Start;
   /** The cursor of the last answer. */
   readonly cursor: number | null;
   readonly reader: PageReader;
   readonly world: World;
-  /** When its token expires, ms since the epoch; null: never. */
+  /** When the request's token expires, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
 }
 
-/** `live=long-poll` (§5.7): the present messages, or the next ones. */
+/** `live=long-poll` (§5.7): the current messages, or the next ones. */
 export async function longPoll(c: Context<AppEnv>, request: Live): Promise<Response> {
   const { start, world, cursor } = request;
   const page = await nextRecords(request).finally(() => request.reader.close());
@@ -65,7 +65,7 @@ export async function serverSentEvents(
   { first, start, cursor, reader, world, expiresAt }: Live,
 ): Promise<Response> {
   const kind = kindOf(first.state.contentType);
-  // Above the reader's cursor, and never lower again.
+  // The cursor begins above the reader's cursor, and never falls.
   const floor = nextCursor(cursor, world.now(), world.random());
   const events = new PageEvents(kind, start.byte);
   const source = {
@@ -85,17 +85,17 @@ export async function serverSentEvents(
 /** How long an event stream lasts, ms. Then its reader connects again, maybe to a nearer node (§10.2). */
 export const STREAM_MS = 60_000;
 
-/** How long it is silent before it sends a sign of life, ms. */
+/** How long an event stream is silent before it sends a sign of life, ms. */
 const QUIET_MS = 15_000;
 
-/** The pages of one event stream. Each takes a few subrequests, and a request has 1,000 of them on the free plan. */
+/** The most pages of one event stream. Each takes a few subrequests, and a request has 1,000 of them on the free plan. */
 const PAGES_MAX = 250;
 
-/** The parts of an event stream. */
+/** What an event stream reads from. */
 export interface EventSource {
-  /** When it must end, ms; null: when its time is over. */
+  /** When the reader's token expires, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
-  /** The present time, ms. */
+  /** The current time, ms. */
   now(): number;
   /** Reads the page from `seq` on, and waits up to `waitMs` if it is empty. It may return an empty page early. */
   follow(seq: number, waitMs: number): Promise<Page>;
@@ -133,14 +133,14 @@ export function eventStream(first: Page, source: EventSource): ReadableStream<Ui
         source.close();
         controller.close();
       },
-      // To close during a wait would look like a lost node, and the wait would go on at another.
+      // Closing during a wait would look like a lost node, and the wait would continue at another node.
       cancel: () => void reading.finally(() => source.close()).catch(() => {}),
     },
     { highWaterMark: 0 },
   );
 }
 
-/** Null if there is no next page, or if the time was over while the reader took the last one. */
+/** The next page; null if there is none, or if the time was over while the reader took the last one. */
 async function nextPage(
   source: EventSource,
   log: LogId,
@@ -158,14 +158,14 @@ async function nextPage(
   }
 }
 
-/** The length of an interval, ms. Within it, all live readers of a place share a URL, and so a cached answer. */
+/** The length of an interval, ms. Within one, all live readers of a place share a URL, and so a cached answer. */
 const intervalMs = 20_000;
 /** 9 October 2024, where the protocol's count begins. */
 const epochMs = Date.UTC(2024, 9, 9);
-/** The most that a cursor that came too early is increased by, s. */
+/** The largest jump of a cursor that is not behind the current interval, s. */
 const jitterSMax = 3_600;
 
-/** Greater than any cursor of this server. */
+/** A bound above every cursor of this server. */
 export const CURSOR_MAX = 1_000_000_000_000;
 
 /**

@@ -21,7 +21,7 @@ import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../log/limits.ts";
 import { encodeRecords, type LogRecord } from "../log/records.ts";
 import type { Batch } from "../log/types.ts";
 
-/** Messages of one JSON body, at most. Clients gather all that wait, and a batch is one entry. */
+/** The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry. */
 export const MESSAGES_MAX = 50_000;
 
 /** Reads the body, within the limit of its type. Throws the problems of `readBody`. */
@@ -51,7 +51,7 @@ export function toRecords(body: Uint8Array, contentType: string | null): readonl
 }
 
 /**
- * The values of JSON, as views on the body; null: they must be parsed, because the body is wrong, or unusual, such as an empty
+ * The JSON values of a body, without a copy. Null if the body needs the parser: it is invalid, or unusual, such as an empty
  * array.
  */
 function valuesIn(body: Uint8Array): readonly LogRecord[] | null {
@@ -80,7 +80,7 @@ export const DEFAULT_TYPE = "application/octet-stream";
 /** How a stream's records are joined and shown (§5.8, §9). */
 export type ContentKind = "json" | "text" | "binary";
 
-/** The kind of a stream of this type; null: its records have no common type. */
+/** The kind of a stream of this type; `contentType` is null if its records have no common type. */
 export function kindOf(contentType: string | null): ContentKind {
   if (contentType === JSON_TYPE) return "json";
   return contentType?.startsWith("text/") ? "text" : "binary";

@@ -7,7 +7,7 @@ import type { Page } from "../transport/protocol.ts";
 import type { Place } from "./headers.ts";
 import type { ContentKind } from "./messages.ts";
 
-/** Keeps a byte-order mark at the beginning of a text. */
+/** This decoder keeps a byte-order mark at the beginning of a text. */
 export const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 /**
@@ -59,9 +59,9 @@ interface Piece extends Place {
 const CARRIAGE_RETURN = 0x0d;
 
 /**
- * The pages of a stream as text. A writer may end a record within a character, and a page ends with a record. An
- * incomplete character is held back, and the place to continue is before it, so that a reader that comes back there
- * neither misses a byte nor gets one twice. At the end of a closed stream nothing is held back.
+ * The pages of a stream as text. A writer may end a record within a character, and a page ends with a record. An incomplete
+ * character is held back, and the place to continue is before it, so a reader that resumes there gets each byte once. At the
+ * end of a closed stream nothing is held back.
  */
 export class TextFlow {
   #held: readonly Piece[] = [];
@@ -106,7 +106,7 @@ export function tellableLength(bytes: Uint8Array): number {
     : bytes.length;
 }
 
-/** The length of a character that begins with this byte; 1 if none begins so. */
+/** The length of a character that begins with this byte; 1 if no character does. */
 function lengthFrom(lead: number): number {
   if (lead < 0xc2 || lead > 0xf4) return 1;
   return lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;

@@ -41,7 +41,7 @@ const readQuery = z.object({
   }),
   cursor: naturalParameter(0, CURSOR_MAX)
     .optional()
-    .openapi({ description: "The `Stream-Cursor` of the answer before." }),
+    .openapi({ description: "The `Stream-Cursor` of the previous answer." }),
 });
 
 const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
@@ -58,7 +58,7 @@ export const readRoute: Route = {
   headers: readHeaders.pick({ "if-none-match": true }),
   responses: {
     200: {
-      description: "Messages: the present ones, or the next ones.",
+      description: "The current messages, or the next ones.",
       headers: {
         ...headersTold(...place, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
         "Cache-Control": { description: "How long it may be cached.", schema: { type: "string" } },
@@ -68,7 +68,7 @@ export const readRoute: Route = {
         "text/event-stream": {
           schema: {
             description:
-              "With `live=sse`: events `data`, and after each, and at times without one, an event `control`, whose data is a `#/components/schemas/StreamControl`.",
+              "With `live=sse`: a `control` event follows each `data` event, and sometimes comes alone. Its data is a `#/components/schemas/StreamControl`.",
           },
         },
       },
@@ -82,7 +82,7 @@ export const readRoute: Route = {
   },
 };
 
-/** `GET`, of present or of new messages (§5.6 to §5.8), and `HEAD`. */
+/** `GET`: reads current or new messages (§5.6 to §5.8), and `HEAD`. */
 export async function read(c: Context<AppEnv>, api: Api): Promise<Response> {
   if (c.req.method === "HEAD") return head(c, api);
   const name = streamName(c);
@@ -125,7 +125,7 @@ export const headRoute: Route = {
   },
 };
 
-/** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time. */
+/** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time to live. */
 async function head(c: Context<AppEnv>, api: Api): Promise<Response> {
   const name = streamName(c);
   await authorize(c, "read", name);

@@ -31,8 +31,8 @@ export interface Start {
 }
 
 /**
- * The present page. A position that the stream has not reached, or where no events can have ended, is not an offset of
- * this server. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
+ * The first page of a read. An offset is invalid if the stream has not reached it, or if no events can have ended there. Throws
+ * the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
  */
 export async function firstPage(reader: PageReader, start: Start): Promise<Page> {
   const page = await pageAt(reader, start.from);
@@ -49,9 +49,7 @@ async function pageAt(reader: PageReader, from: PageStart): Promise<Page> {
   }
 }
 
-/**
- * Whether events of text can have ended at this byte of the first record, here or in the source of a fork made there.
- */
+/** Whether text events can have ended at this byte of the first record, in this stream or in the source of a fork. */
 function isPlaceOfEvents(page: Page, byte: number): boolean {
   if (kindOf(page.state.contentType) !== "text") return false;
   const [first] = recordsOf(page);
@@ -73,9 +71,9 @@ export function pageHeaders(page: Page): Record<string, string> {
 }
 
 /**
- * How long a page may be cached (§10.1), and its tag. Messages at a position never change. But a page that reaches the
- * end of an open stream also says that there is no more: that is what `atTail` is for. A page from `now` on is
- * different each time. Only what everybody may read is for shared caches.
+ * How long a page may be cached (§10.1), and its tag. Messages at a position never change. But a page at the end of an open
+ * stream also says that there are no more, so `atTail` can set another rule for it. A page from `now` on differs each time.
+ * Shared caches may keep only what everybody may read.
  */
 export function cacheHeaders(
   c: Context,
@@ -95,8 +93,8 @@ export function cacheHeaders(
 }
 
 /**
- * The entity tag of a page (§10.1): the life of the stream, the records, the byte in the first one, and whether they
- * are the last for now or for ever, because the headers say that too.
+ * The entity tag of a page (§10.1): the life of the stream, the records, the byte in the first one, and whether the page
+ * reaches the tail or the close, because the headers say that too.
  */
 export function etagOf(page: Page, byte = 0): string {
   const from = byte === 0 ? page.from : `${page.from}.${byte}`;

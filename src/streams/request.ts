@@ -16,15 +16,15 @@ import { endHeaders } from "./headers.ts";
 /** How long a request may take, ms, without its wait. */
 export const REQUEST_TIMEOUT_MS = 10_000;
 
-/** How streams are read: with all that was acknowledged before. */
+/** A read of a stream sees every write that was acknowledged before. */
 export const linearizable = { timeout_ms: REQUEST_TIMEOUT_MS, ...newest } as const;
 
-/** A request at its cluster. Throws the problem `cluster-not-found`. */
+/** Finds the cluster of a request. Throws the problem `cluster-not-found`. */
 export function visitStreams(c: Context<AppEnv>, api: Api): Promise<Visit> {
   return visit(c, api, REQUEST_TIMEOUT_MS);
 }
 
-/** An operation of this face, for the document, without the parts that depend on the scope. */
+/** An operation of this API, for the OpenAPI document, without the parts that depend on the scope. */
 export type Route = Omit<Operation, "params" | "operationId"> & {
   /** Below the scope's base. `{path}` stands for a stream's path, with its slashes. */
   readonly path: string;

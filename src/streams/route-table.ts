@@ -36,7 +36,7 @@ const servedOfSubscriptions = [
   `post ${subscription}/release`,
 ];
 
-/** §12.7. Errors have them too. */
+/** Adds the security headers of §12.7, also to errors. */
 const secure: MiddlewareHandler = async (c, next) => {
   await next();
   c.header("X-Content-Type-Options", "nosniff");
@@ -44,8 +44,8 @@ const secure: MiddlewareHandler = async (c, next) => {
 };
 
 /**
- * The Durable Streams face (see the protocol's §5): a stream is a log, its path the log's name. The reserved control
- * routes (§6, §7) come first, because their paths would be stream paths otherwise.
+ * The Durable Streams API (§5 of its protocol). A stream is a log, and its path is the log's name. The reserved control routes
+ * (§6, §7) come first, because their paths would be stream paths otherwise.
  */
 export function streamRoutes(app: LazyApp, api: Api): void {
   const shared = crossOrigin(app, streamsFace);
@@ -98,8 +98,8 @@ const streamsFace: OpenFace = {
 };
 
 /**
- * Gives all errors below `__ds` the protocol's form (Durable Streams §7.1), so that a client finds the reason in one
- * place. A problem keeps its status, headers and members.
+ * Gives all errors below `__ds` the protocol's form (Durable Streams §7.1), so that a client finds the reason in one place. A
+ * problem keeps its status, headers and fields.
  */
 const protocolErrors: MiddlewareHandler<AppEnv> = async (c, next) => {
   await next();

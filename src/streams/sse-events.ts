@@ -29,7 +29,7 @@ export class PageEvents {
   readonly #kind: ContentKind;
   readonly #text: TextFlow;
 
-  /** `skip`: bytes of the first record that the reader has. */
+  /** `skip`: bytes of the first record that the reader has already. */
   constructor(kind: ContentKind, skip: number) {
     this.#kind = kind;
     this.#text = new TextFlow(skip);
@@ -59,7 +59,7 @@ function base64(bytes: Uint8Array): Uint8Array {
   return out.finish();
 }
 
-/** A reader that has all of a closed stream does not come back, and needs no cursor. */
+/** The data of a `control` event. At the end of a closed stream it has no cursor, because the reader does not come back. */
 function control(page: Page, next: Place, cursor: number): string {
   const data: z.infer<typeof controlOutput> = {
     streamNextOffset: formatOffset(next.seq, next.byte),

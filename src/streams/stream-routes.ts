@@ -30,7 +30,7 @@ const removeRoute: Route = {
   description: "Its forks keep the messages that they share with it.",
   tags: ["streams"],
   params: streamParams,
-  responses: { 204: { description: "It is deleted." }, ...errorResponses },
+  responses: { 204: { description: "The stream is deleted." }, ...errorResponses },
 };
 
 /** `DELETE` (§5.4). */
@@ -46,7 +46,7 @@ const preflightRoute: Route = {
   method: "options",
   path: "/stream/{path}",
   operationId: "preflightStream",
-  summary: "The rights of a page of another origin",
+  summary: "What a page of another origin may do",
   description: "Open to all, unless `CORS_ORIGINS` names origins. Needs no token.",
   tags: ["streams"],
   security: [],
@@ -57,7 +57,7 @@ const preflightRoute: Route = {
       headers: {
         "Access-Control-Allow-Origin": text("`*`, or the origin, if it is one of `CORS_ORIGINS`."),
         "Access-Control-Allow-Methods": text("The methods that the path takes."),
-        "Access-Control-Allow-Headers": text("The headers that it may send."),
+        "Access-Control-Allow-Headers": text("The headers that a page may send."),
         "Access-Control-Max-Age": text("How long this may be cached, s."),
       },
     },

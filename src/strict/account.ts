@@ -15,7 +15,7 @@ export interface Placement {
   bytes: number;
   /** The object is reset at its first event from this time on. */
   updateAt: number | null;
-  /** Its next event starts a second life. */
+  /** Its next event starts a second instance. */
   isMoved: boolean;
   activity: Activity | null;
 }
@@ -125,7 +125,10 @@ export class Activity {
   }
 }
 
-/** A view of an object of the runtime in which some members are replaced. Its other methods still get the object itself as `this`. */
+/**
+ * A view of an object of the runtime in which some members are replaced. Its other methods still get the object itself as
+ * `this`.
+ */
 export function overlay<T extends object>(real: T, replaced: { readonly [K in keyof T]?: unknown }): T {
   return new Proxy(replaced as T, {
     getPrototypeOf: () => Object.getPrototypeOf(real),

@@ -12,7 +12,7 @@ const backoffMs = 500;
 
 type StubOptions = DurableObjectNamespaceGetDurableObjectOptions;
 
-/** What workerd calls an I/O context: one request of the Worker, or one life of an object with all its events. */
+/** What workerd calls an I/O context: one request of the Worker, or one instance of an object with all its events. */
 export class Caller<E extends object = object> {
   /** The bindings, with the rules. */
   readonly env: E;

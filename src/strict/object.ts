@@ -45,7 +45,7 @@ export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectC
       return this.#event(0, null, async (object) => object.webSocketError?.(socket, error));
     }
 
-    /** `billed`: as how many requests the event counts. */
+    /** Serves an event. `billed`: how many requests the event counts as. */
     async #event<T>(billed: number, request: Request | null, handle: Handle<T>): Promise<T> {
       account.used.requests += billed;
       const { updateAt, isMoved } = this.#placement;
@@ -63,7 +63,7 @@ export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectC
 
 type Handle<T> = (object: DurableObject<unknown>) => Promise<T>;
 
-/** The sockets of superseded lives. The runtime lists them until their clients have closed them too. */
+/** The sockets of superseded instances. The runtime lists them until their clients have closed them too. */
 const leftSockets = new WeakSet<WebSocket>();
 
 /** One instance of the program's class. An object has two for a while if the platform moves it. */
@@ -74,7 +74,7 @@ class Instance<E extends object> {
   readonly #activity = new Activity();
   readonly #caller: Caller<E>;
   readonly #object: DurableObject<unknown>;
-  /** Each fails one event that is under way. */
+  /** A function for each event that is under way, which makes it fail. */
   readonly #events = new Set<(error: Error) => void>();
   #successor: Instance<E> | null = null;
   #hasWritten = false;
@@ -100,7 +100,7 @@ class Instance<E extends object> {
     return served;
   }
 
-  /** This life gets no more events, but goes on with those that it has. Returns the next life. */
+  /** This instance gets no more events, but finishes its current ones. Returns the next instance. */
   supersede(start: () => Instance<E>): Instance<E> {
     for (const socket of this.#real.getWebSockets()) {
       leftSockets.add(socket);
@@ -110,7 +110,7 @@ class Instance<E extends object> {
     return this.#successor;
   }
 
-  /** Ends this life, and not its successor. */
+  /** Ends this instance, and not its successor. */
   abort(...how: Parameters<DurableObjectState["abort"]>): void {
     this.#activity.abandon();
     this.#caller.isStopped = true;
@@ -119,7 +119,10 @@ class Instance<E extends object> {
       for (const fail of this.#events) fail(Object.assign(new Error(how[0]), { durableObjectReset: true }));
   }
 
-  /** On Cloudflare an old life reads its own copy of the rows. Here there is one copy, so it can read only until that changes. */
+  /**
+   * On Cloudflare an old instance reads its own copy of the rows. Here there is one copy, so it can read only until that
+   * changes.
+   */
   #touch(access: Access): void {
     const next = this.#successor;
     if (next === null) this.#hasWritten ||= access === "write";

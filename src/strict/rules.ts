@@ -6,7 +6,7 @@ export interface Billed {
   /** Requests to objects, and alarms. 20 WebSocket messages count as one. */
   readonly requests: number;
   readonly rowsRead: number;
-  /** With index rows, and each alarm that was set. */
+  /** This includes index rows, and each alarm that was set. */
   readonly rowsWritten: number;
   /** Seconds in which an object had an event, a call or a timer under way, summed over all objects. */
   readonly activeS: number;
@@ -34,7 +34,7 @@ export interface Conditions {
   readonly budget?: Partial<Billed>;
   /** The size at which the database of an object is full. */
   readonly objectBytes?: number;
-  /** The size of all databases together at which each is full. */
+  /** The size of all databases together at which every one of them is full. */
   readonly accountBytes?: number;
   /** How long a call to an object travels, and its answer too. */
   readonly wayMs?: number;

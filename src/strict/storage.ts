@@ -4,7 +4,7 @@ import { limits } from "./rules.ts";
 /** `select` is a statement that only reads, and `write` changes rows. `other` is any other use of the storage. */
 export type Access = "select" | "write" | "other";
 
-/** Throws if this life of the object may not use the storage any more. */
+/** Throws if this instance of the object may not use the storage any more. */
 type Touch = (access: Access) => void;
 
 const growing = /^\s*(INSERT|REPLACE|UPDATE)\b|\)\s*(INSERT|UPDATE)\s/i;
@@ -50,7 +50,7 @@ class Meter {
   readonly #sql: SqlStorage;
   readonly #placement: Placement;
   readonly #touch: Touch;
-  /** A cursor reads its rows only when it is asked for them. So these are billed at the end of the turn. */
+  /** A cursor reads its rows only when it is asked for them. So the cursors are billed at the end of the turn. */
   readonly #cursors: { readonly rowsRead: number; readonly rowsWritten: number }[] = [];
 
   constructor(sql: SqlStorage, placement: Placement, touch: Touch) {

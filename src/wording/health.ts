@@ -8,19 +8,19 @@ export interface Health {
   readonly text: string;
 }
 
-/** A member that lacks so many entries is behind, and not only a moment late. */
+/** A member that lacks more entries than this is behind, and not just a moment late. */
 const lagMax = 10_000;
 
-/** From this share on, it is time to make room. */
+/** Above this share of its storage, a node is nearly full. */
 const storageShareMax = 0.8;
 
-/** Members that are so close to the fullest one are full too. */
+/** Nodes within this share of the fullest node count as full too. */
 const fullShareSpread = 0.03;
 
-/** So many new leaders in a minute are more than an election or two. */
+/** More elections in a minute than this get a warning. */
 const electionsMax = 3;
 
-/** The most important thing to know about a cluster. `elections`: of the last minute, if somebody watched. */
+/** The most important thing to know about a cluster. `elections`: how many the last minute had, if that is known. */
 export function healthOf(status: ClusterStatus, elections = 0): Health {
   const { accountLimit, members } = status;
   if (accountLimit !== undefined)
@@ -93,7 +93,7 @@ export function toleranceText(voters: readonly ClusterMember[], added = 0): stri
   return `${told(silent, "is", "are")} down, so ${spare} more may fail`;
 }
 
-/** The voters, old or new, too few of which answer; null: enough do. */
+/** The silent voters of the old or the new set, if that set lacks a majority; null: both have one. */
 function silentMajority(
   { voters, outgoing }: ClusterConfiguration,
   members: readonly ClusterMember[],
@@ -182,7 +182,7 @@ export function storageShare({ storageBytes, storageLimitBytes }: ClusterMember)
   return storageBytes / storageLimitBytes;
 }
 
-/** A new member has none yet. */
+/** A learner does not count: it has no storage yet. */
 const hasLostStorage = ({ state, part }: ClusterMember): boolean => state === "absent" && part !== "learner";
 
 const isThere = ({ state }: ClusterMember): boolean => state === "started" || state === "prepared";

@@ -17,7 +17,7 @@ export function retentionText({ ageMs, bytes, records }: Retention): string {
   return bounds.filter(Boolean).join(", ") || "all records";
 }
 
-/** Which records of a log move to the archive; null: as the cluster does by default. */
+/** Which records of a log move to the archive; null: the cluster's default applies. */
 export function archiveText({ afterAgeMs, afterBytes }: ArchiveRule): string | null {
   const bounds = [
     afterAgeMs !== null && `older than ${exactSpan(afterAgeMs)}`,
@@ -43,7 +43,9 @@ export interface Permissions {
   readonly limits?: Partial<Limits>;
 }
 
-/** The permissions that a token claims; null: it has none, as an admin token. Only the server knows whether it is genuine. */
+/**
+ * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows whether it is genuine.
+ */
 export function signedPermissions(token: string): Permissions | null {
   const { exp, actions, prefix, cluster = "main", limits } = claimsOf(token);
   if (!Array.isArray(actions) || typeof prefix !== "string") return null;

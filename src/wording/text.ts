@@ -43,7 +43,7 @@ export function time(at: number): string {
   return `${new Date(at).toISOString().replace(/\.\d+Z$/, "Z")} (${distance(at)})`;
 }
 
-/** A measured value, as exact as it is worth: `1.5`, `2,000`. */
+/** A measured value, with few digits: `1.5`, `2,000`. */
 export function rounded(value: number): string {
   return value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 1 : 0 });
 }
@@ -54,8 +54,8 @@ export function count(number: number, what: string): string {
 }
 
 /**
- * A text that others wrote, such as a name, as it can be shown. A terminal obeys control characters, and some signs turn the direction
- * of what follows: both may hide or change what else is there. An escape becomes `^[`.
+ * Makes a text that others wrote, such as a name, safe to show. A terminal obeys control characters, and some characters
+ * reverse the direction of the text. Both can hide or change other output. An escape becomes `^[`.
  */
 export function visible(text: string): string {
   return text.replace(/[\p{Cc}\p{Bidi_C}]/gu, signOf);
@@ -66,7 +66,7 @@ export function visibleLines(text: string): string {
   return text.replace(/(?!\t|\r?\n)[\p{Cc}\p{Bidi_C}]/gu, signOf);
 }
 
-/** JSON has its own form for the first 32 characters, so it stays valid with what this gives for the others. */
+/** The visible form of a control character. JSON escapes the first 32 itself, and stays valid with the form of the others. */
 function signOf(character: string): string {
   const code = character.charCodeAt(0);
   return code < 0x20 ? `^${String.fromCharCode(code + 0x40)}` : `\\u${code.toString(16).padStart(4, "0")}`;

@@ -3,7 +3,7 @@ import type { Look } from "../hooks.ts";
 
 const minuteMs = 60_000;
 
-/** When there were elections in the last minute, ms since the epoch. Some may be missed: there is one for each look at most. */
+/** When there were elections in the last minute, ms since the epoch. Some may be missed, because each look counts at most one. */
 export function withElections(
   times: readonly number[],
   before: Look<ClusterStatus>,

@@ -12,7 +12,7 @@ interface Change {
   readonly at: number;
 }
 
-/** The newest changes are shown. */
+/** How many of the newest changes are shown. */
 const changesMax = 50;
 const changesSeen: Histories<ClusterStatus, readonly Change[]> = new WeakMap();
 const electionsSeen: Histories<ClusterStatus, readonly number[]> = new WeakMap();
@@ -54,7 +54,7 @@ function withChanges(
   return news.length === 0 ? changes : [...news.reverse(), ...changes].slice(0, changesMax);
 }
 
-/** What a hand-over was for. */
+/** The reasons for a hand-over, in words. */
 const causes = { writers: "most appends enter near it", request: "someone asked for it" } as const;
 
 interface ChangesProps {
@@ -77,7 +77,7 @@ function Changes({ changes, status }: ChangesProps) {
         </div>
         <div>
           <dt>Committed entries</dt>
-          {/* A node that has started learns it from a leader. */}
+          {/* After a start, a node learns the commit index from a leader. */}
           <dd>{commitIndex === 0 ? "not known" : commitIndex.toLocaleString("en")}</dd>
         </div>
       </dl>
@@ -91,7 +91,7 @@ function Changes({ changes, status }: ChangesProps) {
           </li>
         ))}
       </ol>
-      {/* It may have failed, and there may have been an election since. */}
+      {/* The hand-over may have failed, or there may have been an election since. */}
       {lastHandOver !== null && lastHandOver.to === leader && (
         <p class="soft">
           Node {leader} took over <Time at={lastHandOver.at} />, because {causes[lastHandOver.cause]}.

@@ -10,7 +10,7 @@ interface MembersProps {
   readonly paces: readonly Paces[];
 }
 
-/** The nodes in numbers. */
+/** The table of the nodes. */
 export function Members({ status, paces }: MembersProps) {
   const paceMax = Math.max(1, ...paces.flatMap((pace) => [...pace.values()]));
   return (
@@ -61,7 +61,7 @@ export function Members({ status, paces }: MembersProps) {
   );
 }
 
-/** What it uses of what there is. */
+/** How much storage a node uses, and what share of its limit that is. */
 function Storage({ of: member }: { readonly of: ClusterMember }) {
   const share = storageShare(member);
   if (share === null) return null;
@@ -82,13 +82,13 @@ interface MemberState {
   readonly text: string;
 }
 
-/** How far it is from the leader; undefined: that is not known, or it is the leader. */
+/** A node's round trip to the leader; undefined: it is not known, or the node leads. */
 export function roundTripOf({ state, roundTripMs }: ClusterMember): string | undefined {
   if (roundTripMs === undefined || state !== "started") return undefined;
   return roundTripMs < 1 ? "< 1 ms" : `${roundTripMs} ms`;
 }
 
-/** What a person needs to know of a member: what is wrong, if something is. */
+/** The state of a node in words, the worst finding first. */
 export function stateOf({
   state,
   part,
@@ -106,13 +106,13 @@ export function stateOf({
   return { level: "well", text: asleep === true ? "asleep" : "awake" };
 }
 
-/** Entries a second that each member wrote, by id, at one time. A member that did not answer is not there. */
+/** Entries a second that each node wrote, by id, at one time. A node that did not answer is left out. */
 export type Paces = ReadonlyMap<number, number>;
 
-/** How many are kept: about two minutes. */
+/** How many samples are kept: about two minutes. */
 const pacesMax = 120;
 
-/** Adds how fast each member went between two looks. */
+/** Adds how fast each node wrote between two looks. */
 export function withPaces(
   paces: readonly Paces[],
   before: Look<ClusterStatus>,
@@ -129,17 +129,17 @@ export function withPaces(
 }
 
 interface SparklineProps {
-  /** From old to new; null: not known, so the line has a gap. */
+  /** The values from old to new; null: not known, so the line has a gap. */
   readonly values: readonly (number | null)[];
-  /** What reaches the top. */
+  /** The value at the top edge. */
   readonly max: number;
 }
 
 const [width, height] = [64, 16];
-/** With fewer values its left side is empty. */
+/** With fewer values than this, the left side is empty. */
 const valuesMin = 30;
 
-/** A line without words: the number beside it has them. */
+/** A small line without labels. The number beside it gives the value. */
 function Sparkline({ values, max }: SparklineProps) {
   const apart = width / (Math.max(valuesMin, values.length) - 1);
   const points = values.map((value, at) => {

@@ -75,10 +75,10 @@ const dots = land
   )
   .join("");
 
-/** Members in one region stand side by side, this far apart. */
+/** Nodes in one region stand side by side, this far apart. */
 const apart = 18;
 
-/** Where the members are, which one leads, and how far the others are from it. The table has the same in words. */
+/** The map: where the nodes are, which one leads, and how far the others are from it. The table has the same in words. */
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;

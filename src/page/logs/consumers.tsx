@@ -4,7 +4,7 @@ import { useAnswer } from "../hooks.ts";
 import { useAllows } from "../session.ts";
 import { type Change, ChangeButton, Failure, Time } from "../widgets.tsx";
 
-/** How often they are asked for, ms. It wakes no node. */
+/** How often the consumers are asked for, ms. It wakes no node. */
 const everyMs = 5_000;
 
 interface ConsumersProps {
@@ -72,7 +72,7 @@ export function Consumers({ log, earliest, tail }: ConsumersProps) {
 
 const move = (log: Log, name: string, position: number, onDone: () => void): Change => ({
   name: "Move",
-  says: `The workers of ${name} go on at another record. It may be an earlier one: then they get records again. Refused while a worker has the lease.`,
+  says: `The workers of ${name} continue at another record. If it is an earlier one, they get records again. This is refused while a worker has the lease.`,
   fields: (
     <label>
       Next record

@@ -50,7 +50,7 @@ const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
 
 const fence = (log: Log, { fencingToken }: LogDescription): Change => ({
   name: "Fence",
-  says: "From now on, only appends with this token, or with none, are taken. A writer that has another token is refused.",
+  says: "From now on, only appends with this token, or with none, are accepted. A writer that has another token is refused.",
   fields: (
     <label>
       Fencing token; empty: none

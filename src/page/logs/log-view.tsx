@@ -59,7 +59,7 @@ function FoundLog({ log, described, error, onDone }: FoundLogProps) {
   );
 }
 
-/** A log is described now and then. Its live records tell more. */
+/** Updates a description from the live records, which are newer than the last poll. */
 function withNews(log: LogDescription, { records, isClosed }: Reading): LogDescription {
   const { seq, timestamp } = records.at(-1) ?? { seq: -1, timestamp: 0 };
   return {
@@ -116,7 +116,7 @@ function Fact({ name, children }: { readonly name: string; readonly children: Co
   );
 }
 
-/** More forks are not shown. */
+/** The most forks that are shown. */
 const forksMax = 100;
 
 interface Relatives {
@@ -177,7 +177,7 @@ async function relativesOf(client: Timberline, log: LogDescription, signal: Abor
 async function sourcesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<string[]> {
   if (log.fork === null) return [];
   const { source } = log.fork;
-  // It may be deleted, or not for this token. Its name is known anyway.
+  // The source may be deleted, or hidden from this token. Its name is known anyway.
   const above = await client
     .log(source)
     .describe({ consistency: "local", signal })
@@ -185,13 +185,13 @@ async function sourcesOf(client: Timberline, log: LogDescription, signal: AbortS
   return [...(above === null ? [] : await sourcesOf(client, above, signal)), source];
 }
 
-/** The name of a log. On a narrow screen its lines end where its parts do. */
+/** The name of a log. On a narrow screen it wraps between its parts. */
 function LogName({ of: name }: { readonly of: string }) {
   const parts = name.split(/(?<=[/._~:-])/);
   return parts.map((part, at) => [at > 0 && <wbr key={at} />, part]);
 }
 
-/** The name of a log, which leads to it. */
+/** A link to a log. */
 export function LogLink({ to: name }: { readonly to: string }) {
   return (
     <a href={logAddress(name)}>

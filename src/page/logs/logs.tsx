@@ -16,9 +16,9 @@ export function Logs({ rest: name }: ViewProps) {
 /** A search begins when nothing was typed for this long, ms. */
 const typingMs = 200;
 
-/** Logs on a page of the list. */
+/** How many logs a page of the list has. */
 const pageSize = 50;
-/** Logs of one answer, if all are needed. */
+/** How many logs one answer has, if all logs are needed. */
 const answerSize = 1_000;
 
 /** The ways to sort the list, and what a person calls them. */
@@ -26,7 +26,7 @@ const orders = { name: "By name", size: "Largest first", change: "Last changed f
 
 type Order = keyof typeof orders;
 
-/** How often a page is asked for, ms: less often if that takes the facts of all logs. It wakes no node. */
+/** How often a page is asked for, ms: less often if the order needs all logs. It wakes no node. */
 const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
 
 /** A place in the list of logs. */
@@ -42,7 +42,7 @@ interface ListPlace {
 const start: ListPlace = { order: "name", prefix: null, contains: "", cursors: [] };
 
 interface ListedLog extends LogDescription {
-  /** Records a second since the answer before; null: there was none. */
+  /** Records a second since the previous answer; null: there was none. */
   readonly rate: number | null;
 }
 
@@ -177,7 +177,7 @@ function LogTable({ logs }: { readonly logs: readonly ListedLog[] }) {
 
 interface PagerProps {
   readonly at: LogsAt;
-  /** The page that was asked for last is there. */
+  /** The page that was asked for last has arrived. */
   readonly isCurrent: boolean;
   readonly go: (place: ListPlace) => void;
 }
@@ -238,7 +238,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
   return useAllows()("admin", prefix) ? <ChangeButton change={create} /> : null;
 }
 
-/** A page of the list, again and again. */
+/** Polls a page of the list. */
 function useLogs(place: ListPlace): Asked<LogsAt> {
   const client = useTimberline();
   const before = useRef(new Map<string, { readonly tail: number; readonly at: number }>());
@@ -256,7 +256,7 @@ function useLogs(place: ListPlace): Asked<LogsAt> {
     const at = performance.now();
     const rateOf = ({ name, tail }: LogDescription): number | null => {
       const last = before.current.get(name);
-      // This answer may be that of a node that is behind.
+      // This answer may come from a node that is behind.
       return last === undefined ? null : (Math.max(0, tail - last.tail) / (at - last.at)) * 1_000;
     };
     const logs = page.logs.map((log) => ({ ...log, rate: rateOf(log) }));
@@ -266,7 +266,7 @@ function useLogs(place: ListPlace): Asked<LogsAt> {
   return useAnswer(ask, place, everyMs[order]);
 }
 
-/** All logs as one page. The API has them by name only. */
+/** All logs as one page. The API sorts only by name. */
 async function allOf(pageAt: (cursor?: string) => Promise<LogsPage>): Promise<LogsPage> {
   let page = await pageAt();
   const logs = [...page.logs];

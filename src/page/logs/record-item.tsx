@@ -2,21 +2,21 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
 import { size, visible, visibleLines } from "../../wording/text.ts";
 
-/** More of a value does not fit on a line. */
+/** The most characters of a value in its line. */
 const lineMax = 400;
-/** More of a value is shown only on demand: browsers are slow with very long texts. */
+/** The most characters of an open value. The rest is shown on demand, because browsers are slow with very long texts. */
 const wholeMax = 20_000;
 
 interface RecordItemProps {
   readonly record: ShownRecord;
-  /** All of it is shown from the start. */
+  /** The whole record is shown from the start. */
   readonly isOpen: boolean;
 }
 
 /** A record: a line that opens. */
 export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst);
-  // Hundreds are shown, and change only with the setting.
+  // Hundreds of records are shown, and change only with the setting.
   return useMemo(() => {
     const date = new Date(record.timestamp);
     return (
@@ -77,7 +77,7 @@ function Whole({ record, comesIntoView }: WholeProps) {
   );
 }
 
-/** Scrolls the list until all of a record is to be seen, but not beyond its beginning. */
+/** Scrolls the list until a whole record is visible, but not beyond its beginning. */
 function showFromStart(item: Element | null | undefined): void {
   const list = item?.closest(".records");
   if (!item || !list) return;
@@ -104,12 +104,12 @@ function clockOf(date: Date): string {
   return isToday ? clock : day + clock;
 }
 
-/** More bytes of a value are not shown. */
+/** The most bytes of a value that are shown. */
 const hexMax = 4_096;
 
 /** A record with its value in one line. */
 export interface ShownRecord extends LogRecord {
-  /** As it was appended; bytes in hexadecimal. */
+  /** The value as it was appended; bytes in hexadecimal. */
   readonly text: string;
 }
 
@@ -126,7 +126,7 @@ function prettyText({ json, text }: ShownRecord): string {
   return json === undefined ? text : visibleLines(JSON.stringify(json, null, 2));
 }
 
-/** Whether its value, a header or its number contains the text, which is in lower case. */
+/** Whether a record's value, headers or number contain `part`, which is in lower case. */
 export function contains({ seq, headers, text }: ShownRecord, part: string): boolean {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
   return [String(seq), text, ...lines].some((line) => line.toLowerCase().includes(part));

@@ -74,13 +74,13 @@ export function RecordsPane({ reading, description }: RecordsPaneProps) {
 }
 
 /**
- * The list's own scrolling: a page begins at its top. What is followed begins at its end, and stays there while it grows, unless the
- * person looks at something else in it.
+ * Scrolls the list. A page begins at its top. A followed log begins at its end, and stays there while it grows, unless the
+ * person has scrolled away.
  */
 function useScrolling(records: readonly unknown[], isFollowed: boolean) {
   const list = useRef<HTMLDivElement>(null);
   const wasFollowed = useRef(false);
-  // As it is before this change is drawn.
+  // The scroll position before this change is drawn.
   const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = list.current ?? {};
   const isAtEnd = scrollHeight - scrollTop - clientHeight < 10;
   useLayoutEffect(() => {
@@ -92,7 +92,7 @@ function useScrolling(records: readonly unknown[], isFollowed: boolean) {
   return list;
 }
 
-/** The ways to the neighbours of what is shown. */
+/** The buttons for earlier and later records. */
 function Moves({ reading, description }: RecordsPaneProps) {
   const { records, kind } = reading;
   const first = records[0]?.seq ?? 0;
@@ -156,7 +156,7 @@ function GoTo({ go }: { readonly go: (from: Position) => void }) {
   );
 }
 
-/** A time without a zone is one of this machine. Null: it is neither. */
+/** Parses a record number or a time; null if the text is neither. A time without a zone is local. */
 function placeIn(text: string): Position | null {
   const number = text.replace(/[\s,]/g, "");
   if (/^\d+$/.test(number)) return Number(number);
@@ -168,11 +168,11 @@ function placeIn(text: string): Position | null {
 
 /** How many records a page has, and how many older ones are shown with the live ones. */
 const pageSize = 100;
-/** The live records that stay, at most, and their characters. The last one always stays. */
+/** The most live records and characters that are kept. The last record always stays. */
 const live = { records: 250, characters: 16_777_216 };
-/** What a live log begins with, in stored bytes, if its records are like the others. */
+/** About how many stored bytes a live log begins with. */
 const beginBytes = 2_097_152;
-/** Live records appear together, ms. */
+/** How long live records are collected before they appear, ms. */
 const flushMs = 200;
 
 /** What is shown: the end of the log as it grows, that end as it was, or a page of an earlier place. */
@@ -204,7 +204,7 @@ export interface Reading extends Shown {
   readonly goLater: () => void;
 }
 
-/** The records of a log that a person reads, and the ways to other ones. Any node gives them, also without a leader. */
+/** The records of a log that a person reads, and the moves to other records. Any node serves them, even without a leader. */
 export function useRecords(log: Log, description: LogDescription): Reading {
   const [place, setPlace] = useState<Place>({ kind: "live" });
   const [shown, setShown] = useState<Shown>({ records: [], ...notLoaded });

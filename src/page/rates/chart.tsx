@@ -6,7 +6,7 @@ import type { Values } from "./measures.ts";
 /** The shortest time that a chart spans, s. */
 const shortestS = 60;
 
-/** What its lines show at a time, s since the epoch. */
+/** The values of a chart's lines at one time, `at`: s since the epoch. */
 interface Point {
   readonly at: number;
   readonly values: Values;
@@ -17,7 +17,7 @@ interface ChartProps {
   readonly points: readonly Point[];
 }
 
-/** One measure over the last minutes. The pointer shows the values of its time, in all charts. */
+/** One measure over the last minutes. All charts show their values at the time under the pointer. */
 export function Chart({ name, points }: ChartProps) {
   const [pointed, setPointed] = useState<number | null>(null);
   const lines = [...new Set(points.flatMap(({ values }) => Object.keys(values)))];
@@ -43,7 +43,7 @@ export function Chart({ name, points }: ChartProps) {
   );
 }
 
-/** The style sheet has so many colours for lines. */
+/** How many colours the style sheet has for lines. */
 const colours = 7;
 
 interface PlotProps {
@@ -80,7 +80,7 @@ function textOf(value: number | null | undefined): string {
   return value === null || value === undefined ? "–" : rounded(value);
 }
 
-/** The place that a time needs below a plot, pixels. The last one stands half beside it. */
+/** The width of a time label, pixels. Half of the last label stands beside the plot. */
 const timeWidth = 52;
 
 /** The style sheet says how high a plot is. */
@@ -91,7 +91,7 @@ function optionsFor(
   lines: readonly string[],
   onPoint: (at: number | null) => void,
 ): UPlot.Options {
-  // The colours are those of the style sheet, in light and dark.
+  // The colours come from the style sheet, in light and dark.
   const colourOf = (selector: string) => () => {
     const element = home.parentElement?.querySelector(selector);
     return element ? getComputedStyle(element).color : "";
@@ -127,5 +127,5 @@ function spanOf(min: number | null, max: number | null): [number, number] {
   return [Math.min(min ?? end, end - shortestS), end];
 }
 
-/** For the scale: `1.5M`. */
+/** A short number for the scale: `1.5M`. */
 const shortOf = (value: number): string => value.toLocaleString("en", { notation: "compact" });

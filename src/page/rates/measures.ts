@@ -26,7 +26,7 @@ export const measures: readonly Measure[] = [
 
 const inMb = (bytes: number | null): number | null => bytes && bytes / 1_000_000;
 
-/** A line for each member, also for one that does not answer. */
+/** A line for each node, even if it does not answer. */
 function ofNodes(now: Reading, show: (node: string) => number | null): Values {
   return Object.fromEntries(now.of("up").map(({ labels: { node = "" } }) => [`node ${node}`, show(node)]));
 }
@@ -40,7 +40,7 @@ function rate(...counters: readonly string[]): Measure["of"] {
     });
 }
 
-/** How much a counter has grown. It begins at 0 again when the member's object is loaded anew. */
+/** How much a counter has grown. It begins at 0 again when the node's object restarts. */
 function grown(counter: string, before: Reading, now: Reading, node: string): number | null {
   const [from, to] = [before.sum(counter, node), now.sum(counter, node)];
   if (from === null || to === null) return null;
@@ -55,27 +55,30 @@ function quantiles(histogram: string): Measure["of"] {
   };
 }
 
-/** How many more durations lie up to a bound than before. */
+/** A bucket of a histogram: how many new durations lie up to a bound. */
 interface Range {
-  /** s; `Infinity` in the last range. */
+  /** The upper bound, s; `Infinity` in the last range. */
   readonly bound: number;
   readonly count: number;
 }
 
-/** Of all members together, rising. Each range includes those before it. */
+/** The buckets of all nodes together, by rising bound. Each includes the ones before it. */
 function grownRanges(name: string, before: Reading, now: Reading): readonly Range[] {
   const counts = new Map<string, number>();
   for (const { labels, value } of now.of(name)) {
     const { node, le = "" } = labels;
     const from = before.of(name).find((line) => line.labels.node === node && line.labels.le === le)?.value;
-    // If it did not answer before, it is not known which of them are new.
+    // If the node did not answer before, it is not known which durations are new.
     const grown = from === undefined ? 0 : value - (from > value ? 0 : from);
     counts.set(le, (counts.get(le) ?? 0) + grown);
   }
   return Array.from(counts, ([le, count]) => ({ bound: Number(le.replace("+Inf", "Infinity")), count }));
 }
 
-/** Takes the durations within one range as evenly spread, as Prometheus does. */
+/**
+ * The time within which this share of the durations ended, ms; null: there are none. Like Prometheus, it assumes an even spread
+ * within a bucket.
+ */
 function quantile(share: number, ranges: readonly Range[]): number | null {
   const wanted = share * (ranges.at(-1)?.count ?? 0);
   if (wanted === 0) return null;
@@ -88,16 +91,16 @@ function quantile(share: number, ranges: readonly Range[]): number | null {
 
 /** One line of `GET /metrics`, its value as a number. */
 interface Line {
-  /** Without its beginning, `timberline_member_`. */
+  /** The name, without the prefix `timberline_member_`. */
   readonly name: string;
-  /** `node`, and what else tells it from others of this name. */
+  /** `node`, and any other labels that tell the lines of one name apart. */
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
 }
 
-/** What the cluster said of itself at one time. */
+/** One answer of `GET /metrics`. */
 export class Reading {
-  /** The members that answered. */
+  /** The nodes that answered. */
   readonly nodes: readonly string[];
   readonly #lines: ReadonlyMap<string, readonly Line[]>;
 
@@ -121,7 +124,7 @@ export class Reading {
     return this.#lines.get(name) ?? [];
   }
 
-  /** The sum of a member's lines of this name; null: it did not answer. */
+  /** The sum of a node's lines of this name; null: it did not answer. */
   sum(name: string, node: string): number | null {
     if (!this.nodes.includes(node)) return null;
     return this.of(name).reduce((sum, line) => sum + (line.labels.node === node ? line.value : 0), 0);

@@ -23,7 +23,7 @@ export function Rates() {
       <h1>Rates</h1>
       <Failure of={error} />
       <p class="soft">
-        The last five minutes, as far as this page looked. A line has a gap where its node did not answer.{" "}
+        The last five minutes, while this view was open. A line has a gap where its node did not answer.{" "}
         <code>GET /metrics</code> has more, for Prometheus.
       </p>
       <div class="charts">
@@ -43,13 +43,13 @@ export function Rates() {
 interface Sample {
   /** s since the epoch. */
   readonly at: number;
-  /** In the order of `measures`; null: nobody looked. */
+  /** The values in the order of `measures`; null: the page was hidden or got no answer. */
   readonly values: readonly Values[] | null;
 }
 
 /** How long samples are kept, s. */
 const spanS = 300;
-/** After a longer time without an answer the lines have a gap, ms. A member that hangs delays an answer by 5 s. */
+/** After a longer time without an answer the lines have a gap, ms. A node that hangs delays an answer by 5 s. */
 const gapMs = 10_000;
 
 /** Adds what has happened between two answers of `GET /metrics`. */

@@ -8,19 +8,19 @@ import type { Ack, SubscriptionConfiguration } from "./state.ts";
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };
 const descriptionLengthMax = 1_024;
 
-/** Streams of a subscription, at most. With its cursors they are one document, which must fit into one entry. */
+/** The most streams of one subscription. It is one document with its cursors, and must fit into one entry. */
 export const LINKS_MAX = 3_000;
 
-/** Subscriptions that the tokens of one prefix may have made: each prefix has a share of its own. */
+/** The most subscriptions of one tenant. */
 export const SUBSCRIPTIONS_MAX = 1_000;
 
 /**
- * Streams of all these subscriptions, counted for each. One object has the subscriptions of all prefixes in its memory, and none may fill
- * it alone.
+ * The most links in all subscriptions of one tenant. One object holds the subscriptions of all tenants in memory, and no tenant
+ * may fill it alone.
  */
 export const PREFIX_LINKS_MAX = 100_000;
 
-/** Characters of names that count as one of these streams. */
+/** How many characters of names count as one link. */
 export const LINK_CHARACTERS = 64;
 
 /** A path below the stream root, as a client writes it: it may have slashes at its ends, which are removed. */
@@ -37,7 +37,7 @@ export const streamPath = writtenPath
 const pattern = writtenPath
   .refine(isPathPattern, "must be the path of a stream, with * or ** in place of segments")
   .openapi({
-    description: "Streams by their path: `*` is one segment, `**` any number. This, `streams`, or both.",
+    description: "Streams by their path: `*` is one segment, `**` any number. Give this, `streams`, or both.",
     example: "orders/*",
   });
 
@@ -51,12 +51,12 @@ const ack = z.object({
 
 interface SubscriptionWanted {
   readonly configuration: SubscriptionConfiguration;
-  /** As in `BeginOperation`; null: it begins at the ends of its streams. */
+  /** See `Creation.acks`. */
   readonly acks: readonly Ack[] | null;
 }
 
 /**
- * The body that creates a subscription (Durable Streams §6.2). Members that its type does not use are dropped. `acks` is an
+ * The body that creates a subscription (Durable Streams §6.2). Fields that its type does not use are dropped. `acks` is an
  * extension.
  */
 export const subscriptionInput = z
@@ -69,9 +69,9 @@ export const subscriptionInput = z
     webhook: z
       .object({ url: z.string() })
       .nullish()
-      .openapi({ description: "Of the type `webhook`: the webhook to call." }),
+      .openapi({ description: "For the type `webhook`: the webhook to call." }),
     wake_stream: streamPath.nullish().openapi({
-      description: "Of the type `pull-wake`: a stream of JSON, to which wakes are appended.",
+      description: "For the type `pull-wake`: a stream of JSON, to which wakes are appended.",
     }),
     lease_ttl_ms: z
       .int()
@@ -87,7 +87,7 @@ export const subscriptionInput = z
       .openapi({ description: "A note for people." }),
     acks: z.array(ack).max(LINKS_MAX).nullish().openapi({
       description:
-        "How far streams are done already; all others begin at their beginnings. Streams that neither `pattern` nor `streams` names are added. Without this member all begin at their ends. It counts only when the subscription is created.",
+        "How far the listed streams are processed already; all other streams start at their beginning. Listed streams that neither `pattern` nor `streams` names are linked too. Without this field, all streams start at their end. It counts only when the subscription is created.",
     }),
   })
   .transform(
@@ -125,7 +125,7 @@ export const subscriptionInput = z
     example: { type: "pull-wake", pattern: "mail/*", wake_stream: "wake/pool" },
   });
 
-/** SHA-256 of a configuration, in base64url. Equal for equal configurations, however they were written. */
+/** SHA-256 of a configuration, in base64url. It is equal for equal configurations, however they were written. */
 export async function configurationHash(configuration: SubscriptionConfiguration): Promise<string> {
   const { type, pattern, streams, webhookUrl, wakeStream, leaseTtlMs: ttl, description } = configuration;
   const canonical = JSON.stringify([type, pattern, streams, webhookUrl, wakeStream, ttl, description]);
@@ -147,15 +147,12 @@ function normalizedPath(path: string): string {
   return path.slice(start, end);
 }
 
-/**
- * Whether a normalized path can name an application's stream. Logs of the system are not streams, and paths below
- * `__ds` neither.
- */
+/** Whether a normalized path can name an application's stream. System logs and paths below `__ds` are not streams. */
 export function isStreamPath(path: string): boolean {
   return logName.safeParse(path).success;
 }
 
-/** Whether a normalized path is a pattern of such paths, in which only whole segments are `*` or `**`. */
+/** Whether a normalized path is a pattern of stream paths, in which only whole segments are `*` or `**`. */
 function isPathPattern(pattern: string): boolean {
   return isStreamPath(
     pattern

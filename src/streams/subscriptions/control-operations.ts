@@ -14,7 +14,7 @@ interface Made {
   readonly isNew: boolean;
 }
 
-/** Creates and ends subscriptions, and links their streams (Durable Streams §6). */
+/** Creates subscriptions, and links their streams (Durable Streams §6). */
 export class Control {
   readonly #registry: Registry;
   readonly #streams: StreamLookup;
@@ -32,14 +32,17 @@ export class Control {
   async put(operation: Creation): Promise<Made | SubscriptionRefusal> {
     const hash = await configurationHash(operation.configuration);
     for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
-      const result = (await this.#there(operation.id, hash)) ?? (await this.#make(operation, hash));
+      const result = (await this.#existing(operation.id, hash)) ?? (await this.#make(operation, hash));
       if (result !== null) return result;
     }
     throw busy();
   }
 
-  /** What has failed is tried again at once: most likely its program was repaired, and has started again. */
-  async #there(id: string, hash: string): Promise<Made | SubscriptionRefusal | null> {
+  /**
+   * The existing subscription; null if there is none. If it has failed, it is retried at once: its program was probably fixed
+   * and restarted.
+   */
+  async #existing(id: string, hash: string): Promise<Made | SubscriptionRefusal | null> {
     const there = this.#registry.find(id)?.stored.subscription;
     if (there === undefined) return null;
     if (there.configurationHash !== hash) return exists(id);
@@ -51,7 +54,7 @@ export class Control {
     return resumed && { subscription: resumed.subscription, isNew: false };
   }
 
-  /** Null if another writer was faster. */
+  /** Creates the subscription. Null if another writer was faster. */
   async #make(operation: Creation, hash: string): Promise<Made | SubscriptionRefusal | null> {
     const quotas = await this.#quotasOf(operation);
     const links = this.#lacksRoom(operation, quotas) ?? (await this.#firstLinks(operation));
@@ -90,7 +93,7 @@ export class Control {
       const why = foreign(subscription, paths) ?? (hasRoom ? null : tooManyStreams());
       return why === null ? accepted(after) : refused(subscription, why);
     });
-    // Records that were appended after the tail was read, and before the link, have woken no subscriber.
+    // Records that were appended between the read of the tail and the link have caused no wake.
     this.#lookSoon(id);
     return replyOf(id, transition);
   }
@@ -113,7 +116,10 @@ export class Control {
     return firstLinks(configuration, { found, ends });
   }
 
-  /** Links `acks` first. Of all else that the pattern matches, what has no room is left to later looks. */
+  /**
+   * The first links of a creation with `acks`. The acknowledged streams come first. Other matches that find no room are left to
+   * later looks.
+   */
   async #begun(operation: Creation, acks: readonly Ack[]) {
     const { configuration } = operation;
     const listed = acks.map(({ stream }) => stream);
@@ -158,7 +164,7 @@ function foreign(
 ): SubscriptionRefusal | null {
   if (paths.includes(wakeStream ?? ""))
     return refusal("INVALID_REQUEST", "Its own wake stream would wake it.");
-  // Otherwise its creator could not use it any more.
+  // A stream outside the prefix would lock the creator out of the subscription.
   if (paths.every((path) => path.startsWith(prefix))) return null;
   return refusal("INVALID_REQUEST", `Its creator may only use streams whose names begin with "${prefix}".`);
 }

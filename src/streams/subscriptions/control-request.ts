@@ -27,10 +27,10 @@ import { type RefusalCode, refusal } from "./refusal.ts";
 import type { Subscription } from "./state.ts";
 import { backingOf, Store } from "./store.ts";
 
-/** How long an operation may take, ms: it reads and writes, some of it several times. */
+/** How long an operation may take, ms: it reads and writes, and may repeat both. */
 const operationTimeoutMs = 30_000;
 
-/** Room for an acknowledgement of each stream that a subscription may have. */
+/** A body has room for an acknowledgement of each stream that a subscription may have. */
 const bodyBytesMax = 2_097_152;
 
 /** A request that ends in a refusal of the protocol's own form. */
@@ -71,7 +71,10 @@ export async function jsonBody<T extends z.ZodType>(c: Context<AppEnv>, schema: 
   return parsed(schema, parseJson(decodeText(bytes)), "body");
 }
 
-/** Answers with the answer of the object that serves the subscriptions of the cluster in the path. `payer`: by default the caller's tenant. */
+/**
+ * Sends an operation to the deliverer of the cluster in the path, and returns its answer. `payer` defaults to the caller's
+ * tenant.
+ */
 export async function operate(
   c: Context<AppEnv>,
   api: Api,
@@ -106,7 +109,7 @@ async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<
   }
 }
 
-/** The cluster in the path. */
+/** The stored subscriptions of the cluster in the path. */
 export function storeOf(c: Context<AppEnv>, api: Api): Store {
   return new Store(backingOf(api, clusterNameIn(c), () => callOf(c, api.world, REQUEST_TIMEOUT_MS)));
 }
@@ -127,8 +130,8 @@ export function parsed<T extends z.ZodType>(schema: T, value: unknown, where: st
 }
 
 /**
- * Checks that the request's token allows `action` on all of these streams; for a pattern, on all streams with its
- * prefix. Without any, it must allow the action on some streams. Throws the problems `unauthorized`, `forbidden` and
+ * Checks that the request's token allows `action` on all of these streams; for a pattern, on all streams with its prefix.
+ * Without targets, it must allow the action on some streams. Throws the problems `unauthorized`, `forbidden` and
  * `auth-not-configured`.
  */
 export async function authorizeTargets(
@@ -142,16 +145,16 @@ export async function authorizeTargets(
 }
 
 /**
- * A subscription's id begins with the prefix of the tokens that may use it, as a log's name does. So tokens for different logs never get in
- * each other's way. A token may leave its prefix out.
+ * The full id of a subscription. It begins with the prefix of the tokens that may use it, as a log's name does. So tokens for
+ * different logs never get in each other's way. A token may leave its prefix out.
  */
 export function idOf({ prefix }: Grant, id: string): string {
   return parsed(subscriptionParams.id, id.startsWith(prefix) ? id : prefix + id, "id");
 }
 
 /**
- * The id of the subscription in the path, if the request's token allows `action` on all that it has. A token for all streams needs no look
- * at them. Throws as `authorizeTargets`.
+ * The id of the subscription in the path, if the request's token allows `action` on all its streams. For a token without a
+ * prefix, the subscription is not read. Throws as `authorizeTargets`.
  */
 export async function authorizeSubscription(c: Context<AppEnv>, api: Api, action: Action): Promise<string> {
   const grant = await authorizeTargets(c, action, []);
@@ -184,7 +187,7 @@ function assertAllAllowed(
   for (const target of [grant.prefix, ...targets]) assertAllowed(grant, action, clusterNameIn(c), target);
 }
 
-/** How old the keys of a request without a valid token may be, ms. For this long, an isolate may not know a new key. */
+/** How long an isolate keeps a cluster's keys, ms. For this long it may not know a new key. */
 const keptMs = 60_000;
 
 /** How soon a cluster that had no secret is asked again, ms: a worker may have claimed since. */
@@ -196,8 +199,8 @@ const missing: readonly string[] = ["cluster-not-found", "cluster-deleted"];
 const noKeys: CallerKeys = { published: [], secret: null };
 
 /**
- * The keys of clusters, as this isolate last saw them. Anyone may ask for them, so that wakes no node, and the object that has them only
- * once a minute.
+ * The keys of clusters, as this isolate last saw them. Anyone may ask for them. So a request wakes no node, and reaches the
+ * deliverer at most once a minute.
  */
 export class KnownKeys {
   readonly #api: Api;
@@ -207,13 +210,16 @@ export class KnownKeys {
     this.#api = api;
   }
 
-  /** The keys of the cluster in the path, at most `ageMs` old. A cluster that is not there has none. Throws the problem `timeout`. */
+  /**
+   * The keys of the cluster in the path, at most `ageMs` old. A cluster that is not there has none. Throws the problem
+   * `timeout`.
+   */
   async of(c: Context<AppEnv>, ageMs: number = keptMs): Promise<CallerKeys> {
     const cluster = clusterNameIn(c);
     const now = this.#api.world.now();
     const known = this.#known.get(cluster);
     if (known !== undefined && now < known.at + ageMs) return known.keys;
-    // Meanwhile other requests get what is known.
+    // While this request asks, other requests get the old keys.
     if (known !== undefined) this.#known.set(cluster, { ...known, at: now });
     try {
       return await readFromDeliverer("keys", this.#ask(c, cluster, now));
@@ -229,7 +235,7 @@ export class KnownKeys {
     return (await this.of(c)).secret ?? (await this.of(c, noSecretMs)).secret;
   }
 
-  /** The keys may have changed just now. */
+  /** Drops the cluster's keys, because they may have just changed. */
   forget(c: Context<AppEnv>): void {
     this.#known.delete(clusterNameIn(c));
   }

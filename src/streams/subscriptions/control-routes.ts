@@ -80,7 +80,7 @@ async function put(c: Context<AppEnv>, api: Api): Promise<Response> {
     acks,
   });
   if (!response.ok) return response;
-  // It may be there already, with streams that others have linked.
+  // The subscription may have existed, with streams that other tokens have linked.
   const made = await response.json<z.infer<typeof subscriptionOutput>>();
   const streams = made.streams.filter(({ path }) => allows(grant, "read", clusterNameIn(c), path));
   return Response.json({ ...made, streams }, { status: response.status });
@@ -117,12 +117,12 @@ const putRoute: Route = {
   security: [{ bearer: ["admin"] }],
   summary: "Subscribe to streams",
   description:
-    "Idempotent. A webhook is called (see the webhook `wake`); with the type `pull-wake`, a `#/components/schemas/WakeEvent` is appended to the wake stream, and workers claim. Messages that are appended from now on cause wakes, and with `acks` also those that are there.",
+    "Idempotent. A webhook is called (see the webhook `wake`); with the type `pull-wake`, a `#/components/schemas/WakeEvent` is appended to the wake stream, and workers claim. Messages that are appended from now on cause wakes, and with `acks` existing messages do too.",
   params: subscriptionParams,
   body: subscriptionInput,
   responses: {
-    200: { description: "It exists already, with this configuration.", content },
-    201: { description: "It was created.", content },
+    200: { description: "The subscription exists already, with this configuration.", content },
+    201: { description: "The subscription was created.", content },
     ...refusals(
       "WEBHOOK_URL_REJECTED",
       "SUBSCRIPTION_ALREADY_EXISTS",
@@ -142,7 +142,7 @@ const listRoute: Route = {
   params: {},
   responses: {
     200: {
-      description: "By id, without their streams.",
+      description: "The subscriptions by id, without their streams.",
       content: { "application/json": { schema: subscriptionsOutput } },
     },
     ...refusals(),
@@ -168,7 +168,7 @@ const deleteRoute: Route = {
   security: [{ bearer: ["admin"] }],
   summary: "End a subscription",
   params: subscriptionParams,
-  responses: { 204: { description: "It was ended, or there was none." }, ...refusals() },
+  responses: { 204: { description: "The subscription was ended, or did not exist." }, ...refusals() },
 };
 
 const linkRoute: Route = {
@@ -180,7 +180,7 @@ const linkRoute: Route = {
   summary: "Link more streams to a subscription, at their ends",
   params: subscriptionParams,
   body: streamsInput,
-  responses: { 204: { description: "They are linked." }, ...refusals("SUBSCRIPTION_NOT_FOUND") },
+  responses: { 204: { description: "The streams are linked." }, ...refusals("SUBSCRIPTION_NOT_FOUND") },
 };
 
 const unlinkRoute: Route = {
@@ -192,5 +192,8 @@ const unlinkRoute: Route = {
   summary: "Unlink a stream that was linked by its name",
   description: "A stream that the pattern matches stays linked.",
   params: { ...subscriptionParams, path: linkedPath },
-  responses: { 204: { description: "It is not linked by name." }, ...refusals("SUBSCRIPTION_NOT_FOUND") },
+  responses: {
+    204: { description: "The stream is no longer linked by name." },
+    ...refusals("SUBSCRIPTION_NOT_FOUND"),
+  },
 };

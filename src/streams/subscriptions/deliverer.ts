@@ -13,23 +13,23 @@ import type { Subscriptions } from "./subscriptions.ts";
 const alarmLostAfterMs = 2_000;
 const CLUSTER = "cluster";
 const SETTLES = "settles";
-/** The key that is stored from when the alarm is set until an alarm leaves nothing to do. It outlasts an alarm that is lost. */
+/** This key is stored when the alarm is set, and removed when an alarm finds no more work. It outlasts a lost alarm. */
 const ARMED = "armed";
 
-/** How often it is made sure that the cluster is deleted, or taken back, ms … */
+/** How often the deliverer checks that a deletion of the cluster, or its undoing, is complete, ms. */
 const settleMs = 10_000;
-/** … and for how long: a Worker that does it has at most a minute. */
+/** How long these checks go on, ms. The Worker that began the change has at most a minute. */
 const settlesForMs = 70_000;
 
 /**
- * Serves and delivers the subscriptions of one cluster, and is named after it. It stores only an alarm, a few notes (`Note`), and
- * the keys: all else is replicated in the cluster. Without work it has no alarm, and costs nothing.
+ * Serves and delivers the subscriptions of one cluster, and is named after it. It stores only an alarm, a few notes (`Note`),
+ * and the keys. Everything else is replicated in the cluster. Without work it has no alarm, and costs nothing.
  */
 export class TimberlineDeliverer extends DurableObject<Env> {
   readonly #alarm: Alarm;
   #subscriptions: Subscriptions | null = null;
   #isRinging = false;
-  /** Whether this life has asked for an alarm since the last one began. */
+  /** Whether this instance has asked for an alarm since the last one began. */
   #hasArmed = false;
 
   constructor(ctx: DurableObjectState, env: Env) {
@@ -46,7 +46,10 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     return (await this.#served()).serve(request);
   }
 
-  /** The platform gives up on an alarm after six retries, as during a limit of the account. Then only a request can start the work again. */
+  /**
+   * The platform gives up on an alarm after six retries, as during a limit of the account. Then only a request can start the
+   * work again.
+   */
   async #replaceLostAlarm(): Promise<void> {
     if (this.#isRinging || this.ctx.storage.kv.get(ARMED) === undefined) return;
     const at = await this.ctx.storage.getAlarm();
@@ -55,8 +58,8 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   }
 
   /**
-   * The alarm goes with the data, never before it: only the alarm comes back to data that was left. What is still under way may set it
-   * once more. Then it finds out that the cluster is deleted.
+   * Deletes the data. The alarm goes with it and never before it, because only the alarm comes back for leftover data. Work
+   * that is still under way may set the alarm once more, which then finds that the cluster is deleted.
    */
   async #forget(): Promise<Response> {
     this.#subscriptions = null;
@@ -66,7 +69,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     return new Response(null);
   }
 
-  /** The note and the alarm are durable before the Worker hears of it, and so before the cluster is deleted. */
+  /** The note and the alarm are durable before the Worker gets its answer, and so before the cluster is deleted. */
   #settleLater(): Response {
     this.ctx.storage.kv.put(SETTLES, Date.now() + settlesForMs);
     this.#arm(this.#cluster, Date.now() + settleMs);
@@ -115,7 +118,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     await (await this.#served()).run();
   }
 
-  /** Loads them only now: a new isolate starts faster without them. */
+  /** Loads the code of the subscriptions on first use, so that a new isolate starts faster. */
   async #served(): Promise<Subscriptions> {
     const module = await import("./subscriptions.ts");
     this.#subscriptions ??= this.#make(module);
@@ -137,7 +140,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     );
   }
 
-  /** In an alarm, an object does not know its own name. */
+  /** Sets the alarm, and stores the cluster's name: in an alarm, an object does not know its own name. */
   #arm(cluster: string, at: number): void {
     const { kv } = this.ctx.storage;
     if (kv.get<string>(CLUSTER) !== cluster) kv.put(CLUSTER, cluster);

@@ -16,25 +16,24 @@ import { callWebhook, type DeliveryResult } from "./webhook.ts";
 import { newWakeId } from "./worker-operations.ts";
 import { accepted } from "./worker-transitions.ts";
 
-/** Longer than any delivery takes, ms. A delivery that is not over by then was lost with its object. */
+/** The time limit of a delivery, ms. A delivery that is not over by then was lost with its object. */
 const deliveryMsMax = 45_000;
 
-/** The pause after a failure here, ms: most likely there is no leader. */
+/** The pause after an error, ms. Most likely the cluster has no leader. */
 const againMs = 1_000;
 
-/** Calls to webhooks at the same time. The platform would queue a seventh one itself, while its time limit runs. */
+/** The most webhook calls at the same time. The platform would queue a seventh one itself, while its time limit runs. */
 const callsMax = 6;
 
-/** Calls of subscriptions whose last attempt failed. These are likely to hang again, so the other half stays free. */
+/** The most calls for subscriptions whose last attempt failed. They are likely to hang again, so the other half stays free. */
 const failingCallsMax = 3;
 
-/** Calls to one host at the same time: a host that begins to hang must not get all connections. */
+/** The most calls to one host. A host that hangs must not get all connections. */
 const callsPerHostMax = 4;
 
-/** Calls of one tenant at the same time: half of these connections. */
+/** The most calls of one tenant: half of all connections. */
 const callsPerTenantMax = 3;
 
-/** What deliveries need beside the registry. */
 interface DeliveryParts {
   readonly backing: Backing;
   readonly streams: StreamLookup;
@@ -42,10 +41,7 @@ interface DeliveryParts {
   readonly pace: Pace;
 }
 
-/**
- * Looks for work, wakes subscriptions that have some, and delivers the wakes, when the replicated state says that it is
- * due.
- */
+/** Looks for work, wakes the subscriptions that have some, and delivers the wakes. The replicated state says what is due. */
 export class Deliveries {
   readonly #registry: Registry;
   readonly #parts: DeliveryParts;
@@ -62,14 +58,14 @@ export class Deliveries {
   }
 
   /**
-   * Does what is due for one subscription, and makes sure that the rest is done later. If its turn is taken, the look gets in line and
-   * this returns at once: no other alarm rings while an alarm waits.
+   * Does what is due for one subscription, and makes sure that the rest is done later. If its turn is taken, the look gets in
+   * line and this returns at once: no other alarm rings while an alarm waits.
    */
   async settle(known: KnownSubscription): Promise<void> {
     const now = this.#around.now();
-    // An attempt that takes that long is lost. A late result of it is checked like any late news.
+    // An attempt past its time limit is lost. If its result still comes, it is checked like any late result.
     if (known.deliveringUntil !== null && known.deliveringUntil <= now) known.deliveringUntil = null;
-    // Without a wake, its lease does not begin before it can be called.
+    // No wake is issued before the webhook can be called, because its lease would begin too early.
     if (this.mustQueue(known)) return;
     if (!this.#registry.isTurnTaken(known)) return this.#deliverAfter(this.#look(known), known);
     known.hasLateLook = true;
@@ -109,16 +105,13 @@ export class Deliveries {
     }
   }
 
-  /**
-   * A few streams can be checked faster than all of a subscription. If some had no room, a deleted stream may have made
-   * room.
-   */
+  /** A quick check of only the changed streams. If some streams had no room, any change counts: a deletion may have made room. */
   async #mayHaveWork(subscription: Subscription, news: ChangedLogs): Promise<boolean> {
     if (news === "all" || (subscription.lacksRoom && news.size > 0)) return true;
     return news.size > 0 && this.#parts.streams.havePending(subscription, news);
   }
 
-  /** No request waits for a delivery. It may take long, and its result is another step. */
+  /** Starts a delivery if one is due. Nothing waits for it: it may take long, and its result is another step. */
   #deliver(known: KnownSubscription): void {
     const { subscription } = known.stored;
     const now = this.#around.now();
@@ -222,14 +215,14 @@ function boundsOf({ host, tenant, stored }: KnownSubscription): readonly Bound[]
   return [...bounds, ["failing", failingCallsMax]];
 }
 
-/** Nothing more is to be done. If the cluster is taken back, it sends news. */
+/** Whether an error says that the cluster is deleted. Then no work is left. If the deletion is undone, the cluster sends news. */
 export const isOfDeletedCluster = (error: unknown): boolean =>
   error instanceof Problem && error.kind === "cluster-deleted";
 
 /**
- * Appends the wake in flight to its wake stream (Durable Streams §7.2), only once however often it is tried: a
- * subscription is a producer, and each generation is an epoch, so an older one is refused after a newer one. It fails
- * while the stream does not exist, is closed, or would pass a limit of its tenant.
+ * Appends the wake in flight to its wake stream (Durable Streams §7.2), exactly once, however often it is tried. A subscription
+ * is a producer and each generation is an epoch, so an older generation is refused after a newer one. The append fails while
+ * the stream does not exist, is closed, or would pass a limit of its tenant.
  */
 async function appendWakeEvent(backing: Backing, subscription: Subscription): Promise<DeliveryResult> {
   const { id, prefix: tenant, limits, incarnation, generation, wake, configuration } = subscription;
@@ -254,7 +247,7 @@ async function appendWakeEvent(backing: Backing, subscription: Subscription): Pr
   return "failed";
 }
 
-/** A limit is a failure of the delivery, which backs off. Any other problem is one of the cluster. */
+/** A limit is a failure of the delivery, which backs off. Any other problem is a failure of the cluster. */
 function refusalOfLimit(error: unknown) {
   const isLimit = error instanceof Problem && ["quota-exceeded", "too-many-requests"].includes(error.kind);
   if (!isLimit) throw error;

@@ -11,9 +11,7 @@ export const shared = { tags: ["subscriptions"] };
 
 const content = { "application/json": { schema: refusalOutput } };
 
-/**
- * The refusals of a route by their statuses: these, and `INVALID_REQUEST`. Other refusals may have these statuses too.
- */
+/** Documents the refusals of a route by status: `codes` and `INVALID_REQUEST`. Other refusals may have the same statuses. */
 export function refusals(...codes: readonly RefusalCode[]) {
   const byStatus = Object.groupBy(["INVALID_REQUEST" as const, ...codes], (code) => refusalStatus[code]);
   const answers = Object.entries(byStatus).map(([status, names]) => [
@@ -53,10 +51,10 @@ export const revokeKeysRoute: Route = {
   summary: "Revoke the keys of webhook signatures, after a leak",
   description: "A new key signs at once, and earlier keys are not published any more.",
   params: {},
-  responses: { 204: { description: "They were revoked, or there were none." }, ...refusals() },
+  responses: { 204: { description: "The keys were revoked, or there were none." }, ...refusals() },
 };
 
-/** The messages that no operation has: of event streams, to webhooks and to wake streams. */
+/** Documents the messages that belong to no operation: events, webhook calls and wake events. */
 export function describeMessages({ descriptions }: Routes): void {
   descriptions.push((document) => document.register("StreamControl", controlOutput), describeWakes);
 }
@@ -80,14 +78,14 @@ function describeWakes(registry: OpenAPIRegistry): void {
       headers: z.object({
         "webhook-signature": z.string().openapi({
           description:
-            "`t=SECONDS,kid=KEY,ed25519=SIGNATURE`: in base64url, of the time, a full stop and the body.",
+            "`t=SECONDS,kid=KEY,ed25519=SIGNATURE`: the signature covers the time, a full stop and the body, and is in base64url.",
         }),
       }),
       body: { required: true, content: { "application/json": { schema: notificationOutput } } },
     },
     responses: {
       "2XX": {
-        description: "It has arrived. With `done`, all that it reports is acknowledged.",
+        description: "The wake has arrived. With `done`, everything that it reports is acknowledged.",
         content: { "application/json": { schema: z.object({ done: z.boolean().optional() }) } },
       },
     },

@@ -3,7 +3,7 @@ import { LINKS_MAX, streamPath, writtenPath } from "./configuration.ts";
 
 const workerLengthMax = 256;
 
-/** Room for the prefix of a token, and for a name below it. */
+/** An id has room for the prefix of a token, and for a name below it. */
 const idLengthMax = 255;
 
 /** One or two dots are not an id, because URL parsers remove such a segment (URL Standard, path state). */
@@ -29,12 +29,12 @@ export const linkedPath = writtenPath.openapi({
   example: "orders/eu",
 });
 
-/** Links streams (Durable Streams §6.4). */
+/** The body that links streams (Durable Streams §6.4). */
 export const streamsInput = z
   .object({ streams: z.array(streamPath).min(1).max(LINKS_MAX).openapi({ description: "Their paths." }) })
   .openapi("SubscriptionStreamsInput", { example: { streams: ["orders/eu"] } });
 
-/** Takes a wake (§7.2). */
+/** The body of a claim (§7.2). */
 export const claimInput = z
   .object({
     worker: z
@@ -51,13 +51,13 @@ const wakeRef = {
   generation: z.int().min(0).openapi({ description: "The `generation` of the wake." }),
 };
 
-/** Releases a wake (§7.2). */
+/** The body of a release (§7.2). */
 export const wakeInput = z.object(wakeRef).openapi("WakeInput", {
   example: { wake_id: "w_1b4e28ba", generation: 1 },
   description: "The wake, as in its notification.",
 });
 
-/** Acknowledges (§7.1, §7.2). */
+/** The body of an acknowledgement (§7.1, §7.2). */
 export const ackInput = z
   .object({
     ...wakeRef,
@@ -72,11 +72,11 @@ export const ackInput = z
       .nullish()
       .openapi({
         description:
-          "How far streams were processed. All of them count, or none. Without this member, `done` acknowledges all that the wake has reported. An empty list acknowledges nothing.",
+          "How far streams were processed. All of them count, or none. Without this field, `done` acknowledges everything that the wake has reported. An empty list acknowledges nothing.",
       }),
     done: z
       .boolean()
       .nullish()
-      .openapi({ description: "The wake is over. Otherwise the lease is prolonged." }),
+      .openapi({ description: "The wake is over. Otherwise the lease is extended." }),
   })
   .openapi("AckInput", { example: { wake_id: "w_1b4e28ba", generation: 1, done: true } });

@@ -3,17 +3,17 @@ import type * as z from "../../http/zod.ts";
 import type { publicKeyOutput } from "./output.ts";
 import type { RegistryParts } from "./registry.ts";
 
-/** What the callers of a cluster's subscriptions are checked with: webhooks check the published keys, Workers check the secret. */
+/** The keys that check calls. Webhooks use the published keys, and Workers use the secret. */
 export interface CallerKeys {
-  /** The signing one first; none before the first webhook. */
+  /** The signing key comes first. There are none before the first webhook. */
   readonly published: readonly z.infer<typeof publicKeyOutput>[];
   /** Signs the tokens of workers; null before the first one. */
   readonly secret: string | null;
 }
 
 /**
- * The keys of a cluster's subscriptions, created when they are needed, and rotated when it is time. The object keeps them itself, and not in
- * the cluster: so backups do not have them, and strangers who ask for them wake no node. If they are lost, there are new ones.
+ * The keys of a cluster's subscriptions, created when they are needed, and rotated on schedule. The object keeps them itself,
+ * not in the cluster. So backups do not have them, and strangers who ask for them wake no node. Lost keys are replaced.
  */
 export class Keyring {
   readonly #around: Pick<RegistryParts, "now" | "note" | "noted">;
@@ -41,7 +41,7 @@ export class Keyring {
     return secret;
   }
 
-  /** Creates nothing, because anyone may ask. */
+  /** The keys that exist now. It creates none, because anyone may ask. */
   async ofCallers(): Promise<CallerKeys> {
     const ring = this.#ring;
     const keys = ring === null ? [] : publicKeysOf(ring, this.#around.now());
@@ -79,8 +79,8 @@ export class Keyring {
 export const KEY_LIFE_MS = 90 * 86_400_000;
 
 /**
- * How long a key is published before it signs, and after it has signed, ms. Afterwards no verifier still has a key set
- * without the new key, or accepts such old signatures of the last one (Durable Streams §6.5, §7.1).
+ * How long a key is published before it signs, and after it has signed, ms. Afterwards no verifier still has a key set without
+ * the new key, or accepts a signature as old as the last ones of the retired key (Durable Streams §6.5, §7.1).
  */
 export const KEY_OVERLAP_MS = 86_400_000;
 
@@ -88,11 +88,11 @@ export const KEY_OVERLAP_MS = 86_400_000;
 interface KeyRing {
   /** When the last step was made, ms since the epoch. */
   readonly since: number;
-  /** Signs. */
+  /** The key that signs. */
   readonly active: PrivateKey;
-  /** Published, and signs next. */
+  /** The key that is published already, and signs next. */
   readonly next: PrivateKey | null;
-  /** Has signed before. */
+  /** The key that signed before. */
   readonly retired: PublicKey | null;
 }
 

@@ -1,5 +1,4 @@
 import { isMatched } from "./links.ts";
-import type { RegistryParts } from "./registry.ts";
 import type { Link } from "./state.ts";
 import type { Stored } from "./store.ts";
 import { dueAt } from "./wake-transitions.ts";
@@ -7,10 +6,10 @@ import { dueAt } from "./wake-transitions.ts";
 /** Streams that may have unchecked records; "all": any stream may. */
 export type ChangedLogs = ReadonlySet<string> | "all";
 
-/** With more news than this, any stream may have records. */
+/** The most changed streams that are remembered. Beyond that, the news is "all". */
 const newsMax = 1_000;
 
-/** One subscription in the memory of the deliverer. All but `stored` can be lost without harm. */
+/** One subscription in the memory of the deliverer. Everything but `stored` can be lost without harm. */
 export class KnownSubscription {
   /** The host of its webhook; null: it has none. */
   readonly host: string | null;
@@ -20,16 +19,16 @@ export class KnownSubscription {
   isQueued = false;
   /** The wake that has waited in that queue, until its call begins. Its lease does not run meanwhile. */
   queuedWakeId: string | null = null;
-  /** Whether a look at it is under way that its alarm did not wait for, because the turn was taken. It may hold the news. */
+  /** Whether a look is under way that the alarm did not wait for, because the turn was taken. That look may hold the news. */
   hasLateLook = false;
   /**
-   * Of the subscriptions that are due, the lowest rank comes first. It is the time when an alarm last took this one up. A new object
-   * may have to look at all of them, and begins with those that it has news of.
+   * The order among due subscriptions, lowest first: the time when an alarm last took this one up. A new instance may have to
+   * look at all subscriptions, and begins with the ones that it has news for.
    */
   rank = 0;
   #stored: Stored;
   #news: ChangedLogs;
-  /** Whether a report has named one of its streams in this life of the object. */
+  /** Whether a report has named one of its streams since this instance started. */
   #isBusy = false;
 
   /** `isChecked`: it has no unchecked news from before. Otherwise any of its streams may have records. */
@@ -44,7 +43,7 @@ export class KnownSubscription {
     return this.#stored;
   }
 
-  /** It was written or read. Older states that arrive late are ignored. */
+  /** Takes a state that was written or read. Older states that arrive late are ignored. */
   learn(stored: Stored): void {
     if (stored.version > this.#stored.version) this.#stored = stored;
   }
@@ -65,7 +64,10 @@ export class KnownSubscription {
     return this.#news === "all" || this.#news.size > 0;
   }
 
-  /** Whether it is idle, without news, and likely to stay so. A busy one would enter and leave the note `Checked` with each append. */
+  /**
+   * Whether the subscription is idle, without news, and likely to stay so. A busy one would enter and leave the note `Checked`
+   * with each append.
+   */
   get isQuiet(): boolean {
     return this.#stored.subscription.wake === null && !this.hasNews && !this.hasLateLook && !this.#isBusy;
   }
@@ -77,7 +79,7 @@ export class KnownSubscription {
     return news;
   }
 
-  /** Streams with its prefix have changed; null: any may have. */
+  /** Notes that these streams of its tenant have changed; null: any stream may have. */
   tell(paths: readonly string[] | null): void {
     const news = paths === null ? "all" : new Set(paths.filter((path) => this.concerns(path)));
     if (news !== "all" && news.size > 0) {
@@ -107,7 +109,7 @@ export class KnownSubscription {
   }
 }
 
-/** The results of `explicitPathsOf`. Each reported path is looked up in those of all subscriptions of its tenant. */
+/** The cache of `explicitPathsOf`. Each reported path is looked up in every subscription of its tenant. */
 const explicitPaths = new WeakMap<readonly Link[], ReadonlySet<string>>();
 
 function explicitPathsOf(links: readonly Link[]): ReadonlySet<string> {
@@ -122,50 +124,60 @@ export function mergedNews(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
   return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
 }
 
-/** The most versions in the note, which is one row. A new object looks at all further subscriptions. */
+/** The notes of the object, as in `RegistryParts`. */
+interface Notes {
+  note(name: "checked", text: string): void;
+  noted(name: "checked"): string | null;
+}
+
+/** The most versions in the note, which is one row. A new instance looks at all further subscriptions. */
 const versionsMax = 50_000;
 
 /**
- * The note of the subscriptions that are idle and have no unchecked news, so that a new object need not look at their streams
- * (decision 9). It lists their versions. A version is the index of a write, so each write takes its subscription out of the note.
+ * The note of the subscriptions that are idle and have no unchecked news, so that a new instance need not look at their streams
+ * (decision 9). It lists their versions. A version is the index of a write, so each write takes its subscription out of the
+ * note.
  */
 export class Checked {
-  readonly #around: Pick<RegistryParts, "note" | "noted">;
+  readonly #around: Notes;
   /** What the note says now. */
   #versions: ReadonlySet<number>;
-  /** The versions that the previous life has checked, until the subscriptions are read. */
+  /** The versions that the previous instance has checked, until the subscriptions are read. */
   #inherited: ReadonlySet<number>;
 
-  constructor(around: Pick<RegistryParts, "note" | "noted">) {
+  constructor(around: Notes) {
     this.#around = around;
     this.#versions = new Set<number>(JSON.parse(around.noted("checked") ?? "[]"));
     this.#inherited = this.#versions;
   }
 
-  /** Whether this version had no unchecked news when this life began. */
+  /** Whether this version had no unchecked news when this instance started. */
   wasChecked(version: number): boolean {
     return this.#inherited.has(version);
   }
 
-  /** The subscriptions were read. What the previous life has checked does not count for a later read. */
+  /** Called once the subscriptions are read. The checks of the previous instance do not count for a later read. */
   loaded(): void {
     this.#inherited = new Set();
   }
 
-  /** News have come that can't be matched yet. `areKept`: this life remembers them until it has read the subscriptions. */
+  /**
+   * Empties the note, because news has come that can't be matched yet. `areKept`: this instance remembers that news until it
+   * has read the subscriptions.
+   */
   suspend(areKept: boolean): void {
     this.#write([]);
     if (!areKept) this.#inherited = new Set();
   }
 
-  /** Takes those of these subscriptions out of the note that have news. */
+  /** Takes each subscription with news out of the note. */
   dropWithNews(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ hasNews }) => hasNews).map(({ stored }) => stored.version);
     const dropped = new Set(versions.filter((version) => this.#versions.has(version)));
     if (dropped.size > 0) this.#write([...this.#versions].filter((version) => !dropped.has(version)));
   }
 
-  /** Pick<RegistryParts, "note" | "noted"> the quiet ones of all subscriptions. No look may be under way, because a look holds the news that it checks. */
+  /** Rewrites the note from all subscriptions. No look may be under way, because a look holds the news that it checks. */
   renew(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);
     this.#write(versions.slice(0, versionsMax));

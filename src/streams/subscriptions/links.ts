@@ -1,7 +1,7 @@
 import { isStreamPath, matchesGlob } from "./configuration.ts";
 import type { Link, Subscription, SubscriptionConfiguration } from "./state.ts";
 
-/** The bounds of a stream, as sequence numbers. Its records are those from `earliest` to before `tail`. */
+/** The bounds of a stream, as sequence numbers. Its records run from `earliest` up to, but not including, `tail`. */
 export interface StreamEnds {
   /** The life of the stream. */
   readonly log: number;
@@ -13,7 +13,7 @@ export interface StreamEnds {
   readonly tail: number;
 }
 
-/** By path. Streams that do not exist are left out. */
+/** The bounds of streams, by path. Streams that do not exist are left out. */
 export type EndsByPath = ReadonlyMap<string, StreamEnds>;
 
 /** The state of a subscription's streams at one moment. */
@@ -28,12 +28,12 @@ export interface Look {
   readonly linksMax: number;
 }
 
-/** Whether the pattern matches a stream. Never its own wake stream, because it would wake itself. */
+/** Whether the pattern matches a stream. It never matches the wake stream, or the subscription would wake itself. */
 export function isMatched({ pattern, wakeStream }: SubscriptionConfiguration, path: string): boolean {
   return pattern !== null && path !== wakeStream && isStreamPath(path) && matchesGlob(pattern, path);
 }
 
-/** The first links: the requested streams and those that the pattern matches, all at their tails (§6.2). */
+/** The first links: the named and the matching streams, all at their tails (§6.2). */
 export function firstLinks(
   configuration: SubscriptionConfiguration,
   { ends, found }: Pick<Look, "ends" | "found">,
@@ -92,7 +92,7 @@ function kept({ links }: Subscription, ends: EndsByPath): readonly Link[] {
   return links.filter(({ path, isExplicit }) => isExplicit || ends.has(path));
 }
 
-/** The links as a wake reports them: with their present tails, and without trimmed records, which nobody can read. */
+/** The links as a wake reports them: with their current tails, and without trimmed records, which nobody can read. */
 export function told(links: readonly Link[], ends: EndsByPath): readonly Link[] {
   return links.map((link) => {
     const { earliest, tail } = ends.get(link.path) ?? { earliest: 0, tail: link.acked };
@@ -100,7 +100,7 @@ export function told(links: readonly Link[], ends: EndsByPath): readonly Link[] 
   });
 }
 
-/** The links with all acknowledged that the wake in flight has reported. */
+/** Acknowledges everything that the wake in flight has reported. */
 export function allAcked(links: readonly Link[]): readonly Link[] {
   return links.map((link) => (link.tail > link.acked ? { ...link, acked: link.tail } : link));
 }
@@ -123,7 +123,10 @@ export function isOfEarlierLife({ log }: Link, ends: StreamEnds): boolean {
   return log !== null && log !== ends.log;
 }
 
-/** For a cursor in an earlier life, or of before there was a stream, all news of this life is open. */
+/**
+ * Moves a link into the current life of its stream. If it comes from an earlier life, or from before the stream existed, all
+ * new records are pending.
+ */
 function inPresentLife(link: Link, ends: StreamEnds | undefined): Link {
   if (ends === undefined || link.log === ends.log) return link;
   return { ...link, log: ends.log, acked: ends.fresh, tail: ends.fresh };

@@ -15,7 +15,7 @@ export type Operation =
 
 /** An operation as the deliverer gets it. */
 export type PaidOperation = Operation & {
-  /** The tenant whose share it takes. */
+  /** The tenant whose share pays for the operation. */
   readonly payer: string;
 };
 

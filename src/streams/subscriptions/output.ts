@@ -3,7 +3,7 @@ import * as z from "../../http/zod.ts";
 import { problemCode, refusalStatus } from "./refusal.ts";
 
 const generation = z.int().min(0).openapi({ description: "Counts the subscription's wakes." });
-const wakeId = z.string().openapi({ description: "Unique for ever." });
+const wakeId = z.string().openapi({ description: "No other wake ever has this id." });
 
 const streamExample = {
   ...{ path: "mail/1", link_type: "glob", has_pending: true },
@@ -24,7 +24,7 @@ const streamInfo = z
   .object({
     ...cursor.shape,
     tail_offset: z.string().openapi({ description: "The stream's end." }),
-    has_pending: z.boolean().openapi({ description: "It has messages that were not acknowledged." }),
+    has_pending: z.boolean().openapi({ description: "The stream has messages that were not acknowledged." }),
   })
   .openapi("SubscriptionStream");
 
@@ -48,7 +48,7 @@ export const subscriptionOutput = z
     type: z
       .enum(["webhook", "pull-wake"])
       .openapi({ description: "Whether a webhook is called, or workers claim." }),
-    pattern: z.string().nullable().openapi({ description: "It has the streams that match this." }),
+    pattern: z.string().nullable().openapi({ description: "Streams that match this pattern are linked." }),
     streams: z.array(cursor),
     streams_complete: z.boolean().openapi({
       description:
@@ -57,11 +57,11 @@ export const subscriptionOutput = z
     webhook: z
       .object({ url: z.string(), signing: signing.optional() })
       .nullable()
-      .openapi({ description: "Of the type `webhook`: what is called." }),
+      .openapi({ description: "For the type `webhook`: what is called." }),
     wake_stream: z
       .string()
       .nullable()
-      .openapi({ description: "Of the type `pull-wake`: the stream to which wakes are appended." }),
+      .openapi({ description: "For the type `pull-wake`: the stream to which wakes are appended." }),
     lease_ttl_ms: z.int().openapi({ description: "How long a wake is leased, ms." }),
     created_at: z.string().openapi({ format: "date-time", description: "When it was created." }),
     status: z.enum(["active", "failed", "stopped"]).openapi({
@@ -90,7 +90,7 @@ export const claimOutput = z
     streams: z.array(streamInfo).openapi({ description: "Its streams." }),
     lease_ttl_ms: z
       .int()
-      .openapi({ description: "How long the lease lasts from now on, unless it is prolonged." }),
+      .openapi({ description: "How long the lease lasts from now on, unless it is extended." }),
   })
   .openapi("WakeClaim", {
     example: {
@@ -117,9 +117,10 @@ export const notificationOutput = z
     wake_id: wakeId,
     generation,
     streams: z.array(streamInfo).openapi({ description: "Its streams." }),
-    webhook_url: z
-      .string()
-      .openapi({ description: "The address that this call is for. At any other one it is not genuine." }),
+    webhook_url: z.string().openapi({
+      description:
+        "The address that this call is for. A call that arrives at another address is not genuine.",
+    }),
     callback_url: z.string(),
     callback_token: z.string().openapi({ description: "The bearer token of the callback." }),
   })
@@ -172,7 +173,7 @@ export const refusalOutput = z
         .string()
         .nullable()
         .optional()
-        .openapi({ description: "Of `ALREADY_CLAIMED`: the worker that holds the lease." }),
+        .openapi({ description: "With `ALREADY_CLAIMED`: the worker that holds the lease." }),
       generation: generation.optional(),
     }),
   })

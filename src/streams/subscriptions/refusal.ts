@@ -17,7 +17,7 @@ export type RefusalCode = keyof typeof refusalStatus;
 export interface SubscriptionRefusal {
   readonly code: RefusalCode;
   readonly message: string;
-  /** Of `ALREADY_CLAIMED`: the holder of the lease (null: without a name), and its wake. */
+  /** With `ALREADY_CLAIMED`: the holder of the lease (null: it has no name), and its wake. */
   readonly members?: { readonly current_holder: string | null; readonly generation: number };
 }
 

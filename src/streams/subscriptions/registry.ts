@@ -14,16 +14,19 @@ export const attemptsMax = 10;
 /** When an alarm must check again, in case this object is lost during a write, ms: longer than a write may take. */
 const safetyMs = 60_000;
 
-/** The longest pause for a tenant's share, ms. An object that is idle for long loses its memory, and would begin the same work again. */
+/**
+ * The longest pause for a tenant's share, ms. An object without events for longer loses its memory, and would begin the same
+ * work again.
+ */
 const pausedMsMax = 2_000;
 
 /** What the subscriptions of a cluster need from the world around them. */
 export interface RegistryParts {
-  /** Ms since the epoch. */
+  /** The time, ms since the epoch. */
   now(): number;
   /** Uniform in [0, 1). */
   random(): number;
-  /** Makes sure that due work is looked for at `at` or earlier, ms since the epoch, even if this object is lost. */
+  /** Sets the alarm for `at` or earlier, ms since the epoch. It rings even if this instance is lost. */
   arm(at: number): void;
   /** Keeps a text, even if this object is lost. */
   note(name: Note, text: string): void;
@@ -32,12 +35,12 @@ export interface RegistryParts {
 }
 
 /**
- * What the object keeps beside its alarm, and not in the cluster: the delays, owners and checked versions of the subscriptions as JSON,
- * their keys, and when one was last changed.
+ * What the object stores itself, beside its alarm: the delays, owners and checked versions of the subscriptions as JSON, their
+ * keys, and when one was last changed.
  */
 export type Note = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
 
-/** A step of a subscription, by its present state. It may be computed several times, and is written once. */
+/** A step of a subscription, computed from its current state. It may be computed several times, and is written once. */
 export type Step = (
   subscription: Subscription,
   now: number,
@@ -56,7 +59,7 @@ export class Registry {
   readonly #known = new Map<string, KnownSubscription>();
   /** Steps of one subscription take turns, because concurrent ones would only conflict. */
   readonly #turns = new Turns<KnownSubscription>();
-  /** Writes that are under way. */
+  /** How many writes are under way. */
   #writing = 0;
   readonly #unwritten = new Set<Subscription>();
   #loading: Promise<void> | null = null;
@@ -95,13 +98,16 @@ export class Registry {
     return [...this.#known.values()];
   }
 
-  /** All subscriptions but one, as they are after the writes under way. Otherwise many at once would all find room. */
+  /**
+   * All subscriptions but one, as they are after the writes under way. Without these, many concurrent creations would all find
+   * room.
+   */
   others(id: string): readonly Subscription[] {
     const all = [...this.all().map(({ stored }) => stored.subscription), ...this.#unwritten];
     return [...new Map(all.map((one) => [one.id, one])).values()].filter((one) => one.id !== id);
   }
 
-  /** How many streams a subscription may have, with what others of its prefix leave. */
+  /** How many streams a subscription may have, given what the other subscriptions of its tenant use. */
   linksMax({ id, prefix }: Pick<Subscription, "id" | "prefix">): number {
     const others = this.others(id).filter((other) => other.prefix === prefix);
     const taken = others.reduce((sum, other) => sum + weightOf(other), 0);
@@ -133,7 +139,7 @@ export class Registry {
       if (current.wake === null && before.wake !== null) known.addNews("all");
       const transition = await step(current, now, random);
       const { subscription, refusal } = transition;
-      // What a wake has left undone is looked at again after the pause.
+      // Work that a wake has left undone is checked again after the pause.
       if (current.wake !== null && subscription.wake === null && subscription.retry !== null)
         known.addNews("all");
       const isNothing = subscription === before || (refusal !== null && subscription === current);
@@ -205,7 +211,10 @@ export class Registry {
     known.learn(stored);
   }
 
-  /** If this object is lost right after the write, only the alarm knows that work follows from it. */
+  /**
+   * Runs a write under an alarm. If this instance is lost right after the write, only the alarm knows that work follows from
+   * it.
+   */
   async #guarded<T>(write: () => Promise<T>): Promise<T> {
     this.#writing += 1;
     this.guard();
@@ -237,7 +246,7 @@ export class Registry {
     return subscription.lacksRoom && subscription.links.length < this.linksMax(subscription);
   }
 
-  /** So `GET /metrics` needs no subscription, and wakes no cluster that sleeps. */
+  /** Notes the delays and owners, so that `GET /metrics` reads no subscription and wakes no sleeping cluster. */
   #note(): void {
     const delays = JSON.stringify(delaysOf(this.all().map(({ stored }) => stored.subscription)));
     if (delays !== this.delays) this.#around.note("delays", delays);
@@ -247,7 +256,7 @@ export class Registry {
     if (owners !== this.owners) this.#around.note("owners", owners);
   }
 
-  /** All is read again, at the latest by the alarm that checks on the write. */
+  /** Makes the registry read everything again, at the latest by the alarm that checks on the write. */
   #unload(): void {
     this.#loading = null;
     this.#isLoaded = false;
@@ -260,19 +269,19 @@ export class Registry {
     else if (known !== null) this.#forget(known);
   }
 
-  /** A subscription that was created again under its id is another one. */
+  /** Takes a stored state. A subscription that was created again under the same id replaces the old one. */
   #learn(stored: Stored): void {
     const { id, incarnation } = stored.subscription;
     const known = this.find(id);
     if (known !== null && known.stored.version >= stored.version) return;
     if (known?.stored.subscription.incarnation === incarnation) {
       known.learn(stored);
-      // Work may follow from a write whose answer was lost, or that another life has made.
+      // Work may follow from a write whose answer was lost, or that another instance has made.
       known.addNews("all");
     } else this.#known.set(id, new KnownSubscription(stored, this.#checked.wasChecked(stored.version)));
   }
 
-  /** Unless there is a new subscription with its id. */
+  /** Forgets a subscription, unless a new one has taken its id. */
   #forget(known: KnownSubscription): void {
     if (this.find(known.id) === known) this.#known.delete(known.id);
   }
@@ -298,7 +307,7 @@ export class Turns<Key> {
   }
 }
 
-/** The results of `weightOf`. Each wake asks for those of all subscriptions of its tenant. */
+/** The cache of `weightOf`. Each wake needs the weights of all subscriptions of its tenant. */
 const weights = new WeakMap<Subscription, number>();
 
 /** How many streams a subscription counts as: more than it has if their names are long. */
@@ -313,10 +322,10 @@ function weightOf(subscription: Subscription): number {
   return weight;
 }
 
-/** How many are named, so that the metrics of a thousand subscriptions stay small. */
+/** How many delayed subscriptions are named, so that the metrics of a thousand stay small. */
 const namedMax = 10;
 
-/** Which subscriptions do not go on by themselves, or fail. */
+/** The subscriptions that wait for a worker, fail, or have stopped. */
 export function delaysOf(subscriptions: readonly Subscription[]): SubscriptionDelays {
   return {
     waiting: lateBy(subscriptions, waitsSince),
@@ -337,7 +346,7 @@ function lateBy(
   return { count: late.length, longest: Object.fromEntries(longest) };
 }
 
-/** A webhook needs no worker: it either takes its wake at once, or fails. */
+/** Since when a delivered wake waits for a worker. A webhook never waits: it either takes its wake at once, or fails. */
 function waitsSince({ wake }: Subscription): number | null {
   return wake?.isDelivered && wake.lease === null ? wake.at : null;
 }

@@ -15,13 +15,13 @@ export interface SubscriptionConfiguration {
 
 /** The state of a subscription: one replicated document. */
 export interface Subscription {
-  /** Begins with the prefix of the tokens that may use it. */
+  /** The id begins with the prefix of the tokens that may use it. */
   readonly id: string;
   /** The prefix of the token that made it. The names of all its streams begin with it. */
   readonly prefix: string;
-  /** The limits in that token. They hold for the events in its wake stream. */
+  /** The limits in that token. They apply to the events in its wake stream. */
   readonly limits?: Limits;
-  /** Distinguishes subscriptions with the same id, one after the other. Tokens of one are not valid for another. */
+  /** Tells apart successive subscriptions with the same id. The tokens of one are not valid for another. */
   readonly incarnation: string;
   readonly configuration: SubscriptionConfiguration;
   readonly configurationHash: string;
@@ -80,19 +80,18 @@ interface WakeLease {
   readonly until: number;
 }
 
-/** What failed in a row: deliveries, and wakes that ended without progress. */
+/** Failures in a row: failed deliveries, and wakes that ended without progress. */
 export interface Retry {
-  /** All of them. */
+  /** How many failures there were. */
   readonly attempts: number;
-  /** The wakes among them. */
+  /** How many of them were wakes without progress. */
   readonly idleWakes: number;
-  /** The first of them, ms since the epoch. */
+  /** When the first failure was, ms since the epoch. */
   readonly since: number;
-  /** Not before this time, ms since the epoch. */
+  /** The earliest time of the next attempt, ms since the epoch. */
   readonly nextAttemptAt: number;
 }
 
-/** A reference to a wake. */
 export interface WakeRef {
   readonly generation: number;
   readonly wakeId: string;
@@ -104,8 +103,8 @@ export function wakeRef({ generation, wake }: Subscription): WakeRef | null {
 }
 
 /**
- * A map, so that a later version can add a member, which this one ignores. After it, a unique part that makes each
- * value different.
+ * Encodes a subscription as a map, so that a later version can add fields. A random id follows, because `Documents.put` needs
+ * each value to be unique.
  */
 export function encodeSubscription(subscription: Subscription): Uint8Array {
   return pack([subscription, crypto.randomUUID()]);

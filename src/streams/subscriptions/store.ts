@@ -25,12 +25,11 @@ export class Store {
     this.#documents = new Documents(backing);
   }
 
-  /** All whose ids begin with `prefix`, by id. */
+  /** The subscriptions whose ids begin with `prefix`, by id. */
   async all(prefix = ""): Promise<readonly Stored[]> {
     return (await this.#documents.all(SUBSCRIPTION_PREFIX + prefix)).map(toStored);
   }
 
-  /** Null if there is none with this id. */
   async get(id: string): Promise<Stored | null> {
     const document = await this.#documents.get(keyOf(id));
     return document === null ? null : toStored(document);
@@ -53,7 +52,7 @@ function toStored({ value, version }: Document): Stored {
 
 const keyOf = (id: string): string => SUBSCRIPTION_PREFIX + id;
 
-/** Documents of one answer, at most: each may have the size of an entry. */
+/** The most documents in one answer. Each may have the size of an entry. */
 const pageMax = 16;
 
 /** How often a write is tried again if its answer was lost. */
@@ -67,7 +66,6 @@ export class Documents {
     this.#backing = backing;
   }
 
-  /** Null if there is none. */
   async get(key: string): Promise<Document | null> {
     const [first] = await this.#page(key, null, 1);
     return first?.key === key ? first : null;
@@ -113,7 +111,7 @@ export class Documents {
     throw outcomeUnknown();
   }
 
-  /** The log is created with its first document. */
+  /** Sends a write. The log is created with its first document. */
   async #write(command: DocumentCommand): Promise<OutcomeOf<DocumentCommand> | "unknown"> {
     try {
       const outcome = await this.#backing.command(command);
@@ -128,7 +126,7 @@ export class Documents {
     }
   }
 
-  /** As `put`, if this value was written before; null if it is not there. */
+  /** The result for `put` if this value was written before; null if it is not there. */
   async #found({ key, value }: DocumentCommand): Promise<number | null> {
     const document = await this.get(key);
     if (document === null || value === null) return document === value ? 0 : null;
@@ -142,7 +140,7 @@ export class Documents {
   }
 }
 
-/** As `put`. */
+/** The result of a write, as `put` returns it. */
 function versionIn(outcome: OutcomeOf<DocumentCommand>): number | null {
   if (outcome.kind === "documented") return outcome.version;
   if (outcome.refusal.reason === "version-mismatch") return null;
@@ -155,9 +153,9 @@ function isEqual(a: Uint8Array, b: Uint8Array): boolean {
 
 /** One cluster, for its subscriptions. Both methods throw the problems of `Router`. */
 export interface Backing {
-  /** `carried` names the tenant whose share and limits the command keeps to. */
+  /** `carried` names the tenant whose share and limits apply to the command. */
   command<C extends Command>(command: C, carried?: Carried): Promise<OutcomeOf<C>>;
-  /** Reads all that was acknowledged before. */
+  /** A query sees every write that was acknowledged before. */
   query<Q extends Query>(query: Q): Promise<ResultOf<Q>>;
 }
 

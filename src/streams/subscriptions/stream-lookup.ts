@@ -9,7 +9,7 @@ import type { Backing } from "./store.ts";
 const namesMax = 1_000;
 const endsMax = 1_000;
 
-/** The streams of one cluster, for subscriptions. */
+/** Looks up the streams of one cluster for its subscriptions, and charges their tenants for it. */
 export class StreamLookup {
   readonly #backing: Backing;
   readonly #pace: Pace;
@@ -22,7 +22,9 @@ export class StreamLookup {
     this.#linksMax = linksMax;
   }
 
-  /** The bounds of these streams. `tenant` pays for each, also if it does not exist. Reading them does not renew a time to live. */
+  /**
+   * The bounds of these streams. `tenant` pays for each, also if it does not exist. Reading them does not renew a time to live.
+   */
   async ends(tenant: string, paths: readonly string[]): Promise<EndsByPath> {
     this.#pace.charge(tenant, paths.length * costMs.row);
     const ends = new Map<string, StreamEnds>();
@@ -66,8 +68,8 @@ export class StreamLookup {
   }
 
   /**
-   * Looks at the linked streams, and at those of `news` that are not linked. If `news` is "all", or there is room again
-   * for streams that had none, looks at all that the pattern matches.
+   * Looks at the linked streams and at the unlinked streams in `news`. It looks at every match of the pattern if `news` is
+   * "all", or if there is room again for streams that had none.
    */
   async look(subscription: Subscription, news: ChangedLogs, payer = subscription.prefix): Promise<Look> {
     const look = await this.#look(subscription, news, payer);

@@ -25,8 +25,8 @@ export function subscriptionRoutes(routes: Routes, api: Api, scope: Scope): void
 }
 
 /**
- * The public keys of webhook signatures (§6.5). Open to all, because every webhook needs them. Others do not cache an empty set, because the
- * first webhook may be called at any moment.
+ * The public keys of webhook signatures (§6.5). They are open to all, because every webhook needs them. An empty set must not
+ * be cached, because the first webhook may be called at any moment.
  */
 async function jwks(c: Context<AppEnv>, known: KnownKeys): Promise<Response> {
   assertConfigured(c.env);

@@ -23,12 +23,12 @@ import { subscriptionOf } from "./view.ts";
 import { Workers } from "./worker-operations.ts";
 
 /**
- * Subscriptions that one alarm processes, all at the same time. On the free plan an alarm may call 50 webhooks and make 1,000 calls to
- * nodes. Deliveries that the alarm before has begun count too.
+ * The most subscriptions that one alarm processes, all at the same time. On the free plan an alarm may call 50 webhooks and
+ * make 1,000 calls to nodes. Deliveries that the previous alarm has begun count too.
  */
 const settledMax = 32;
 
-/** How much work a tenant may have had beyond its share before its paths are not matched any more, ms. */
+/** How far a tenant may be beyond its share, ms. After that its paths are no longer matched. */
 const debtMsMax = 100;
 
 /** How many changed streams are remembered until the subscriptions are read. */
@@ -37,15 +37,18 @@ const earlyMax = 1_000;
 /** How long an operation waits for the turn of its tenant, ms. */
 const turnMsMax = 2_000;
 
-/** How many operations of one tenant may be under way for one subscription. They run one after the other, and most need a round trip. */
+/**
+ * How many operations of one tenant may be under way for one subscription. They run one after the other, and most need a round
+ * trip.
+ */
 const underWayMax = 100;
 
 /** The pause if the subscriptions could not be read, ms. */
 const againMs = 1_000;
 
 /**
- * The subscriptions of one cluster (Durable Streams §6, §7), served and delivered by one object. It may be lost at any
- * moment, because all that matters is replicated, and all due work follows from that alone.
+ * The subscriptions of one cluster (Durable Streams §6, §7), served and delivered by one object. It may be lost at any moment,
+ * because the state is replicated, and all due work follows from the state alone.
  */
 export class Subscriptions {
   readonly #around: RegistryParts;
@@ -56,15 +59,18 @@ export class Subscriptions {
   readonly #workers: Workers;
   readonly #deliveries: Deliveries;
   readonly #keys: Keyring;
-  /** The nodes take all requests of this object for the owner's, so tenants wait here. */
+  /** The tenants' shares of wakes. The nodes treat all requests of this object as the owner's, so tenants wait here. */
   readonly #pace: Pace;
-  /** Operations have accounts of their own: wakes and acknowledgements need each other, so neither may take all the time. */
+  /**
+   * The tenants' shares of operations. They are separate, because wakes and acknowledgements need each other, so neither may
+   * take all the time.
+   */
   readonly #operations: Pace;
   /** How many operations are under way, by tenant and subscription. */
   readonly #underWay = new Map<string, number>();
   /** Streams that changed before the subscriptions were read. */
   #early: readonly string[] = [];
-  /** Runs that are under way. */
+  /** How many calls of `run` are under way. */
   #runs = 0;
 
   /** `share`: see `PaceParts`. */
@@ -111,12 +117,12 @@ export class Subscriptions {
     }
   }
 
-  /** `SubscriptionDelays` as JSON, without a look at the cluster. */
+  /** `SubscriptionDelays` as JSON. Reading them wakes no node. */
   get delays(): string {
     return this.#registry.delays;
   }
 
-  /** Without a look at the cluster. */
+  /** The keys that check calls. Reading them wakes no node. */
   callerKeys(): Promise<CallerKeys> {
     return this.#keys.ofCallers();
   }
@@ -133,7 +139,10 @@ export class Subscriptions {
     return this.#bounded(line, () => this.#inOrder(operation, tenant));
   }
 
-  /** Runs `body`, unless too many operations of this line are under way. Each tenant has its own lines, so it can't lock out the owner. */
+  /**
+   * Runs `body`, unless too many operations of this line are under way. Each tenant has its own lines, so it can't lock out the
+   * owner.
+   */
   async #bounded(line: string, body: () => Promise<OperationReply>): Promise<OperationReply> {
     const count = this.#underWay.get(line) ?? 0;
     if (count >= underWayMax)
@@ -154,7 +163,10 @@ export class Subscriptions {
     return this.#operate(operation, payer);
   }
 
-  /** Rejects with the problem `too-many-requests` if the turn does not come soon: the caller must still wait for the answer. */
+  /**
+   * Waits for the tenant's turn. Rejects with the problem `too-many-requests` if it does not come soon, before the caller gives
+   * up.
+   */
   #awaitTurn(tenant: string, charge: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const stopTimer = byTimer(turnMsMax, () => {
@@ -214,7 +226,10 @@ export class Subscriptions {
     this.#early = [];
   }
 
-  /** To match paths is work that can't wait. A tenant far beyond its share gets a look at all its streams instead, in its turn. */
+  /**
+   * Matches changed paths against a subscription. That work can't wait. A tenant far beyond its share gets a look at all its
+   * streams instead, in its turn.
+   */
   #tell(known: KnownSubscription, paths: readonly string[] | null): void {
     const own = paths?.filter((path) => path.startsWith(known.tenant)) ?? null;
     if (own?.length === 0) return;
@@ -223,7 +238,7 @@ export class Subscriptions {
     known.tell(matched);
   }
 
-  /** Does all that is due, and sets the alarm for the next work. */
+  /** Does the work that is due, and sets the alarm for the next work. */
   async run(): Promise<void> {
     this.#registry.guard();
     try {
@@ -287,18 +302,23 @@ function stepCostMs(known: KnownSubscription | null): number {
   return 2 * costMs.request + costMs.write + links * costMs.row;
 }
 
-/** A change counts as newer than a request if its own request began this much later, ms. The Worker knows our clock no better. */
+/**
+ * A change counts as newer than a request if its own request began this much later, ms. The Worker knows the deliverer's clock
+ * no more exactly.
+ */
 const slackMs = 1_000;
 
 /** How long a change is remembered, ms: far longer than a request is on its way. */
 const rememberedMs = 120_000;
 
-/** The kind of change that each kind would undo. All but creations would also miss the subscription that they were meant for. */
+/** The kind of change that each kind would undo. Any kind but `put` is also late after a new creation. */
 const undoes = { put: "delete", link: "unlink", unlink: "link", delete: null } as const;
 
 /**
- * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the deliverer, while
- * its client sends it again and goes on. It can also hang between the deliverer and the nodes: then the next change waits for it.
+ * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the deliverer,
+ * while its client sends it again and goes on. It can also hang between the deliverer and the nodes: then the next change waits
+ * for it. Links and unlinks are remembered by subscription, not by stream, because one link can name thousands. So a late one
+ * may be refused because of another stream. That is safe: nothing is written, and the client can send it again.
  */
 class Changes {
   readonly #registry: Registry;
@@ -315,7 +335,10 @@ class Changes {
     this.#forgottenTo = Number(around.noted("changedAt"));
   }
 
-  /** Runs `body` after the earlier changes of the same subscription. Throws the problem `overtaken` instead if the change is late. */
+  /**
+   * Runs `body` after the earlier changes of the same subscription. Throws the problem `overtaken` instead if the change is
+   * late.
+   */
   inTurn<T>(change: Change, body: () => Promise<T>): Promise<T> {
     const { id, beganAt = this.#around.now() } = change;
     return this.#turns.run(id, async () => {
@@ -328,7 +351,7 @@ class Changes {
   }
 
   #isOvertaken({ kind, id }: Change, beganAt: number): boolean {
-    // The clock of an earlier object may have been ahead.
+    // The clock of an earlier instance may have been ahead.
     const isNewer = (at: number): boolean => beganAt + slackMs < at && at <= this.#around.now();
     const createdAt = this.#registry.find(id)?.stored.subscription.createdAt;
     if (createdAt !== undefined) {

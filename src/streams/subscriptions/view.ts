@@ -5,7 +5,7 @@ import type { StreamInfo, subscriptionOutput, subscriptionsOutput } from "./outp
 import type { Link, Subscription } from "./state.ts";
 import { isStopped } from "./wake-transitions.ts";
 
-/** A subscription, as shown to clients (§6.3). `kid` is that of the signing key, null without webhooks. */
+/** A subscription, as shown to clients (§6.3). `kid` names the signing key; null: it has no webhook. */
 export function subscriptionOf(
   subscription: Subscription,
   kid: string | null,
@@ -50,7 +50,7 @@ export function subscriptionUrl({ streamRoot, id }: Subscription): string {
   return `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}`;
 }
 
-/** The streams with their present ends. */
+/** The streams with their current tails. The tail of a deleted stream is its cursor. */
 export function currentStreams({ links }: Subscription, ends: EndsByPath): StreamInfo[] {
   return links.map((link) => {
     const stream = ends.get(link.path);

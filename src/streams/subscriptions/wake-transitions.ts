@@ -3,8 +3,8 @@ import { allAcked, type EndsByPath, hasUntold, isPending, type Look, relinked, t
 import { type Link, type Retry, type Subscription, type Wake, type WakeRef, wakeRef } from "./state.ts";
 
 /**
- * The subscription as of `now`: a wake ends with its lease (§7.3). Without progress that counts as a failure, so that a worker that takes
- * each wake and does nothing is not woken without end.
+ * The subscription as of `now`: a wake ends with its lease (§7.3). Without progress that counts as a failure, so the wakes stop
+ * for a worker that takes them and does nothing.
  */
 export function expired(subscription: Subscription, now: number, random: number): Subscription {
   const { wake, retry, configuration } = subscription;
@@ -93,15 +93,15 @@ export function delivered(subscription: Subscription, ref: WakeRef): Subscriptio
   return { ...subscription, retry: afterDelivery(subscription.retry), wake: { ...wake, isDelivered: true } };
 }
 
-/** The webhook answered that it is done: all that the wake reported is acknowledged (§7.1). */
+/** The webhook answered that it is done: everything that the wake reported is acknowledged (§7.1). */
 export function finished(subscription: Subscription, ref: WakeRef): Subscription {
   if (!isInFlight(subscription, ref, subscription.wake)) return subscription;
   return { ...subscription, links: allAcked(subscription.links), retry: null, wake: null };
 }
 
 /**
- * The wake was not delivered. It stays in flight, and its lease lasts until some time after the next attempt. After too many failures
- * it is given up.
+ * The wake was not delivered. It stays in flight, and its lease lasts until some time after the next attempt. After too many
+ * failures it is given up.
  */
 export function failed(subscription: Subscription, ref: WakeRef, now: number, random: number): Subscription {
   const { wake, configuration } = subscription;
@@ -113,7 +113,7 @@ export function failed(subscription: Subscription, ref: WakeRef, now: number, ra
   return { ...subscription, retry, wake: { ...wake, lease } };
 }
 
-/** A late result for another wake changes nothing. */
+/** Whether `ref` names the wake in flight. A late result for another wake changes nothing. */
 export function isInFlight(subscription: Subscription, ref: WakeRef, wake: Wake | null): wake is Wake {
   const current = wakeRef(subscription);
   return wake !== null && current?.generation === ref.generation && current.wakeId === ref.wakeId;
@@ -124,15 +124,15 @@ const delayMsMax = 60_000;
 const jitter = 0.2;
 
 /** The longest pause, ms. It keeps a webhook that is gone from waking its cluster again and again. */
-const restMsMax = 3_600_000;
+const longDelayMsMax = 3_600_000;
 
-/** As long as a pause can be, ms. */
-const pauseMsMax = restMsMax * (1 + jitter);
+/** The longest pause with its jitter, ms. */
+const pauseMsMax = longDelayMsMax * (1 + jitter);
 
 /** After this many wakes in a row without progress, only new records wake. That is after about ten minutes. */
 const idleWakesMax = 10;
 
-/** The same for all failures in a row. That is after about two days. */
+/** After this many failures of any kind in a row, only new records wake. That is after about two days. */
 const attemptsMax = 100;
 
 /** `delivery`: a delivery failed. `wake`: a wake was delivered, and ended without progress. */
@@ -148,20 +148,22 @@ export function nextRetry(last: Retry | null, failure: Failure, now: number, ran
 }
 
 /**
- * From 1 s, doubled with each failure, up to 60 s. If they have lasted for longer than ten minutes, a tenth of that time, up to an
- * hour. Give or take 20 %.
+ * The pause after a failure, ms. It begins at 1 s and doubles with each failure, up to 60 s. Once the failures have lasted ten
+ * minutes, it is a tenth of their duration, up to an hour. Jitter changes it by up to 20 %.
  */
 export function backoffMs(failures: number, lastedMs: number, random: number): number {
   const delayMs = Math.min(delayMsMin * 2 ** (failures - 1), delayMsMax);
-  return Math.max(delayMs, Math.min(lastedMs / 10, restMsMax)) * (1 + jitter * (2 * random - 1));
+  return Math.max(delayMs, Math.min(lastedMs / 10, longDelayMsMax)) * (1 + jitter * (2 * random - 1));
 }
 
-/** A delivery that succeeds ends the failures of deliveries. Wakes without progress are ended by progress alone. */
+/**
+ * The retry state after a successful delivery. That clears failed deliveries, but only progress clears wakes without progress.
+ */
 export function afterDelivery(retry: Retry | null): Retry | null {
   return retry !== null && retry.idleWakes > 0 ? retry : null;
 }
 
-/** After too many failures, only records that no wake has reported may wake again. */
+/** Whether there were too many failures. Then only records that no wake has reported may wake again. */
 export function isStopped(retry: Retry | null): boolean {
   return retry !== null && (retry.idleWakes >= idleWakesMax || retry.attempts >= attemptsMax);
 }

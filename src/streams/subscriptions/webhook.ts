@@ -7,7 +7,7 @@ import type { notificationOutput } from "./output.ts";
 import type { Subscription } from "./state.ts";
 import { subscriptionUrl, wokenStreams } from "./view.ts";
 
-/** `taken`: the webhook answers later, by the callback. `done`: it has processed all that was reported. */
+/** `taken`: the webhook answers later, by the callback. `done`: it has processed everything that was reported. */
 export type DeliveryResult = "taken" | "done" | "failed";
 
 /** How long a webhook may take, ms, even if its lease is longer. */
@@ -47,7 +47,10 @@ export async function callWebhook(
   }
 }
 
-/** The signature covers it. So it names the subscription and the address, and is worth nothing elsewhere. */
+/**
+ * The body of a call. The signature covers it, and it names the subscription and the address, so it can't be replayed
+ * elsewhere.
+ */
 function notification(
   subscription: Subscription,
   webhookUrl: string,
@@ -66,7 +69,7 @@ function notification(
   };
 }
 
-/** Any other answer, in any form, only means that the wake has arrived. */
+/** Whether the answer is `{"done": true}`. Any other answer only means that the wake has arrived. */
 async function saysDone(response: Response): Promise<boolean> {
   const text = await boundedText(response, answerBytesMax);
   if (text === null) return false;

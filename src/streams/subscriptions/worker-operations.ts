@@ -23,7 +23,7 @@ type ClaimOperation = Extract<Operation, { readonly kind: "claim" }>;
 
 const noLook: Look = { ends: new Map(), found: [], isWhole: false, linksMax: 0 };
 
-/** The requests of workers: to claim work, to acknowledge or prolong it, and to release it (Durable Streams §7). */
+/** The requests of workers: to claim work, to acknowledge or extend it, and to release it (Durable Streams §7). */
 export class Workers {
   readonly #registry: Registry;
   readonly #streams: StreamLookup;
@@ -46,7 +46,7 @@ export class Workers {
     return refusalReply(transition?.refusal ?? notFound(id));
   }
 
-  /** Moves cursors, and prolongs or ends the lease (§7.1, §7.2). */
+  /** Moves cursors, and extends or ends the lease (§7.1, §7.2). */
   async ack({ kind, id, token, ref, ...progress }: AckOperation, payer: string): Promise<OperationReply> {
     const { acks, isDone } = progress;
     const type = kind === "callback" ? "webhook" : "pull-wake";
@@ -85,13 +85,16 @@ export class Workers {
     return { status: 200, body };
   }
 
-  /** Includes streams that have news and are not linked yet. They stay news until the subscription is idle again. */
+  /**
+   * Looks at the linked streams, and at streams with news that are not linked yet. They stay news until the subscription is
+   * idle again.
+   */
   #lookAll(subscription: Subscription, payer: string): Promise<Look> {
     return this.#streams.look(subscription, this.#registry.find(subscription.id)?.news ?? new Set(), payer);
   }
 }
 
-/** Unique for ever, and can't be guessed. */
+/** A wake's id is never repeated, and can't be guessed. */
 export function newWakeId(): string {
   return `w_${crypto.randomUUID()}`;
 }

@@ -52,8 +52,8 @@ interface Bearer {
 }
 
 /**
- * Checks that a request has a token of the subscription in its path, before its body is read. All others get one answer, whatever
- * exists, and wake nothing. Whether the wake of the token is still in flight is for the object to say.
+ * Checks that a request has a token of the subscription in its path, before its body is read. Any other request gets the same
+ * answer, whatever exists, and wakes nothing. The deliverer decides whether the token's wake is still in flight.
  */
 async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise<Bearer> {
   assertConfigured(c.env);
@@ -62,7 +62,7 @@ async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise
   if (token === undefined) throw invalid();
   const secret = await known.secret(c);
   const claims = secret === null ? null : await claimsOf(token, secret);
-  // A worker may leave out the prefix of the id, and then this request does not say it.
+  // A worker may leave the prefix out of the id in the path.
   if (!claims?.sub.endsWith(name)) throw invalid();
   const payer = payerOf(claims, api.world.now());
   await c.get("admit")?.(c, { cluster: clusterNameIn(c), prefix: payer });
@@ -129,7 +129,7 @@ const releaseRoute: Route = {
   summary: "Release a claimed wake",
   body: wakeInput,
   responses: {
-    204: { description: "Other workers can claim it." },
+    204: { description: "Other workers can claim the work." },
     ...refusals("TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED"),
   },
 };

@@ -12,11 +12,11 @@ export interface Transition {
 
 /** A worker's report about its wake. */
 export interface Progress {
-  /** All of them count, or none. */
+  /** The acknowledgements count all together, or not at all. */
   readonly acks: readonly Ack[];
   /** The wake is over. */
   readonly isDone: boolean;
-  /** All that the wake has reported is done, and no stream is listed. */
+  /** Everything that the wake has reported is done, and no stream is listed. */
   readonly isAll: boolean;
 }
 
@@ -60,7 +60,7 @@ export function claimed(
   );
 }
 
-/** Moves cursors, and prolongs the lease. If all is done, ends it, and wakes again if there is more (§7.1, §7.2). */
+/** Moves cursors, and extends the lease. If the worker is done, ends the wake, and wakes again if there is more (§7.1, §7.2). */
 export function acked(
   subscription: Subscription,
   ref: WakeRef,
@@ -106,13 +106,13 @@ function isHeld(subscription: Subscription, ref: WakeRef): boolean {
   return isInFlight(subscription, ref, subscription.wake) && subscription.wake.lease !== null;
 }
 
-/** Only workers of the type `pull-wake` claim, and only webhooks are called. */
+/** Refuses a request that is for the other type of subscription. */
 export function wrongType(subscription: Subscription): Transition {
   const message = `The subscription is of the type ${subscription.configuration.type}.`;
   return refused(subscription, refusal("INVALID_REQUEST", message));
 }
 
-/** The links of a new subscription that has done `acks`, and nothing else. */
+/** The links of a new subscription that has processed only `acks`. */
 export function begun(
   links: readonly Link[],
   acks: readonly Ack[],
@@ -121,13 +121,13 @@ export function begun(
   const listed = new Set(acks.map(({ stream }) => stream));
   const untouched = links.map((link) => ({
     ...link,
-    // Any place may be done, also one among the records that a fork has from its source.
+    // Any place may be acknowledged, even among the records that a fork has from its source.
     acked: listed.has(link.path) ? 0 : (ends.get(link.path)?.start ?? 0),
   }));
   return afterAcks(untouched, acks, ends);
 }
 
-/** Applies all of the acknowledgements, or none. Those of deleted streams, or of earlier lives, are ignored. */
+/** Applies all of the acknowledgements, or none. It ignores the ones for deleted streams or earlier lives. */
 function afterAcks(
   links: readonly Link[],
   acks: readonly Ack[],
@@ -150,7 +150,7 @@ function afterAcks(
   return [...moved.values()];
 }
 
-/** A worker that works on a wake has received it, even if the delivery seemed to fail. */
+/** Sets the lease. A worker that works on a wake has received it, even if the delivery seemed to fail. */
 function leased(
   subscription: Subscription,
   lease: { readonly holder: string | null; readonly until: number },
