@@ -63,7 +63,7 @@ async function appendCrashing(url: string, file: string, lines: number, crashes:
   const interval = lines / (crashes + 1);
   const crashed: Promise<Leadership>[] = [];
   const startedAt = performance.now();
-  const target = { connection: new Connection({ url }), log: LOG, producer: "check" };
+  const target = { connection: new Connection({ url }), log: LOG, id: "check" };
   let total = nothing;
   for await (total of appendBatches(batchesOf(recordsIn(await inputsOf([file]), "lines"), false), target))
     if (crashed.length < crashes && total.records >= interval * (crashed.length + 1))

@@ -57,7 +57,7 @@ export async function startTimberline(options: StartOptions = {}): Promise<Local
   const { nodes = 3, port = 0, token } = options;
   const unknown = Object.keys(options.vars ?? {}).find((name) => !variableNames.includes(name));
   if (unknown !== undefined)
-    throw new TypeError(`${unknown} is no variable of the Worker. There are ${variableNames.join(", ")}.`);
+    throw new TypeError(`${unknown} is not a variable of the Worker. There are ${variableNames.join(", ")}.`);
   const data = options.data ?? (await mkdtemp(join(tmpdir(), "timberline-")));
   const clean = async (): Promise<void> => {
     if (options.data === undefined) await rm(data, { recursive: true, force: true });

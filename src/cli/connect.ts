@@ -153,7 +153,7 @@ export interface Contexts {
 }
 
 /** Where contexts are kept, as other programs keep their settings. */
-export function contextsFile(): string {
+function contextsFile(): string {
   const settings = process.env.XDG_CONFIG_HOME || join(homedir(), ".config");
   return join(settings, "timberline", "config.json");
 }

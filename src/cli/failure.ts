@@ -2,6 +2,19 @@ import { CommanderError } from "commander";
 import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../client/errors.ts";
 import { visible } from "../wording/text.ts";
 
+/** How a command ended, for scripts. docs/reference/cli.md lists them. */
+export const exitCodes = {
+  done: 0,
+  failed: 1,
+  wrongUsage: 2,
+  /** A condition of the command did not hold, so nothing happened. */
+  refused: 3,
+  /** A write may have happened, or may still happen. */
+  unknown: 4,
+  /** 128 and the number of SIGINT, as shells have it. */
+  interrupted: 130,
+} as const;
+
 /** A command can't go on; the message says why, and what to do. */
 export class Failure extends Error {
   override readonly name = "Failure";
@@ -69,19 +82,6 @@ export function exitCodeOf(error: unknown): number {
   const isRefused = error instanceof TimberlineError && refusals.includes(error.problem.kind);
   return isRefused ? exitCodes.refused : exitCodes.failed;
 }
-
-/** How a command ended, for scripts. docs/reference/cli.md lists them. */
-export const exitCodes = {
-  done: 0,
-  failed: 1,
-  wrongUsage: 2,
-  /** A condition of the command did not hold, so nothing happened. */
-  refused: 3,
-  /** A write may have happened, or may still happen. */
-  unknown: 4,
-  /** 128 and the number of SIGINT, as shells have it. */
-  interrupted: 130,
-} as const;
 
 /** The error of `fetch` says only that it failed; the reason is in its cause. */
 export function describeError(error: unknown): string {

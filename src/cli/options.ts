@@ -1,5 +1,6 @@
 import { text } from "node:stream/consumers";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseDuration } from "../client/options.ts";
 import type { Position } from "../client/reading.ts";
 import { instantOf } from "../http/instant.ts";
 import { Failure } from "./failure.ts";
@@ -16,7 +17,7 @@ export interface GlobalOptions {
 export function addGlobalOptions(program: Command): void {
   program
     .option("--url <URL>", "the address of the cluster (or TIMBERLINE_URL)", address)
-    .addOption(new Option("--context <NAME>", "a cluster that `context add` has noted").conflicts("url"))
+    .addOption(new Option("--context <NAME>", "a cluster that `context add` has saved").conflicts("url"))
     .option("--cluster <NAME>", "one of the clusters at that address (default: main)", name)
     .option("--json", "answer in JSON, for programs");
 }
@@ -38,12 +39,9 @@ export function whole(min = 0, max: number = Number.MAX_SAFE_INTEGER): (text: st
   };
 }
 
-const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 /** Reads a time span such as `90s`, `15m`, `12h` or `7d`, as ms. */
 export function duration(text: string): number {
-  const [, number = "", unit = ""] = /^(\d+)(ms|s|m|h|d)$/.exec(text) ?? [];
-  const ms = Number(number) * (unitMs[unit] ?? 0);
+  const ms = parseDuration(text) ?? 0;
   if (ms > 0 && Number.isSafeInteger(ms)) return ms;
   throw new InvalidArgumentError("It is a number and its unit: 90s, 15m, 12h or 7d.");
 }

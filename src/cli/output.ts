@@ -86,19 +86,25 @@ export function pairs(entries: Readonly<Record<string, string | number>>): strin
     .join("\n");
 }
 
+/** Calls `handler` at the first SIGINT and the first SIGTERM, in place of ending the program. Returns a function that undoes this. */
+export function onInterrupt(handler: () => void): () => void {
+  process.once("SIGINT", handler).once("SIGTERM", handler);
+  return () => process.off("SIGINT", handler).off("SIGTERM", handler);
+}
+
 /** Runs what the same command can go on with later. Says so if Ctrl-C ends the program meanwhile. */
 export async function resumable<T>(body: () => Promise<T>): Promise<T> {
-  const onInterrupt = (): void => {
+  const leave = (): void => {
     // The terminal is still in the line of the progress.
     if (process.stderr.isTTY) say("");
     say("Interrupted. Run the same command again to go on.");
     process.exit(exitCodes.interrupted);
   };
-  process.once("SIGINT", onInterrupt);
+  process.once("SIGINT", leave);
   try {
     return await body();
   } finally {
-    process.off("SIGINT", onInterrupt);
+    process.off("SIGINT", leave);
   }
 }
 

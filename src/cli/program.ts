@@ -118,8 +118,8 @@ const examples: Readonly<Record<string, string>> = {
 };
 
 /** Adds them to the help. `path`: the names of the groups that a command belongs to. */
-function addExamples(group: Command, path = ""): void {
-  for (const command of group.commands) {
+function addExamples(parent: Command, path = ""): void {
+  for (const command of parent.commands) {
     const name = path + command.name();
     const example = examples[name];
     if (example !== undefined) command.addHelpText("after", `\nExample:\n  timberline ${example}`);

@@ -4,16 +4,18 @@ import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
 
-const TEMPLATE = fileURLToPath(new URL("../../templates/project", import.meta.url));
+const ROOT = resolve(fileURLToPath(new URL("../..", import.meta.url)));
+const TEMPLATE = join(ROOT, "templates/project");
 
 /** Writes a project that deploys into a directory. Throws, and writes nothing, if one of its files exists. */
 export function makeProject(directory: string): void {
-  const source = packageSource();
+  const { version, devDependencies } = manifest();
+  const isPacked = !isFromRegistry();
   const values = {
-    ...manifest().devDependencies,
+    ...devDependencies,
     hono: honoRanges().newest,
     name: workerName(directory),
-    timberline: source.spec,
+    timberline: isPacked ? `file:timberline-${version}.tgz` : `^${version}`,
     compatibilityDate,
   };
   const files = readdirSync(TEMPLATE).map((name) => ({
@@ -26,7 +28,7 @@ export function makeProject(directory: string): void {
     throw new Error(`Nothing was written, because these exist: ${existing.join(", ")}`);
   mkdirSync(directory, { recursive: true });
   for (const { path, text } of files) writeFileSync(path, text, { flag: "wx" });
-  source.prepare(directory);
+  if (isPacked) pack(directory);
 }
 
 /** The text with a value in place of each `{{name}}`, which may be in a string of JSON. */
@@ -45,26 +47,9 @@ function workerName(directory: string): string {
   return words.join("-").slice(0, 54);
 }
 
-const ROOT = resolve(fileURLToPath(new URL("../..", import.meta.url)));
-
 /** What npm notes in `node_modules` about each package. */
 interface Installed {
   readonly packages: Readonly<Record<string, { readonly resolved?: string }>>;
-}
-
-/** Where another project gets this package from. */
-export interface PackageSource {
-  /** For its `package.json`. */
-  readonly spec: string;
-  /** Puts what the spec needs into the project's directory. */
-  readonly prepare: (directory: string) => void;
-}
-
-/** A registry, by the package's version; or, if it was not installed from one, an archive in the project. */
-function packageSource(): PackageSource {
-  const { version } = manifest();
-  if (isFromRegistry()) return { spec: `^${version}`, prepare: () => undefined };
-  return { spec: `file:timberline-${version}.tgz`, prepare: pack };
 }
 
 /**

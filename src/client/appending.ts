@@ -1,22 +1,46 @@
-import type { Call, Connection, History } from "./connection.ts";
+import { type Call, type Connection, type History, logPath, type Query } from "./connection.ts";
 import { isProblem, TimberlineError } from "./errors.ts";
 
 /** The conditions of an append, and what else it does. */
 export interface AppendOptions {
-  /** Append only if this is the log's next sequence number; otherwise the problem `sequence-mismatch` has the actual one. */
-  readonly expectedSeq?: number;
-  /** Append only if this is the log's fencing token; otherwise the problem `fenced` has the actual one. */
-  readonly fencingToken?: string;
   /**
-   * A name for this batch: visible ASCII without commas. If the log has a batch of this name, nothing is stored, and the
-   * answer is that batch's place (`duplicate`). So work that is done again has its effect once. The log knows the name for as
-   * long as it has the records, archived ones too, and for at least seven days.
+   * Append only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the actual one.
+   * @default no condition
    */
-  readonly id?: string;
-  /** Close the log with this batch, for ever. */
-  readonly close?: boolean;
-  /** Stops the attempts. The batch may be stored all the same. */
+  readonly expectedSeq?: number | undefined;
+  /**
+   * Append only if this is the log's fencing token. Otherwise the problem `fenced` has the actual one.
+   * @default no condition
+   */
+  readonly fencingToken?: string | undefined;
+  /** Closes the log with this batch. That can't be undone. @default false */
+  readonly close?: boolean | undefined;
+  /**
+   * A name for this batch: visible ASCII without commas. If the log has a batch of this name, nothing is stored, and the answer
+   * is that batch's place (`duplicate`). Give one if your program may repeat the call, for example after a crash. The log knows
+   * the name as long as it has the records, archived ones too, and for at least seven days.
+   * @default only the client's own retries are recognized
+   */
+  readonly id?: string | undefined;
+  /** Stops the attempts. The batch may still be stored. @default none */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** The options of an append that the server gets as they are. */
+export type AppendTerms = Omit<AppendOptions, "id" | "signal">;
+
+/** The API's name for each term. The type check asks for the name of a new one. */
+const apiNames: Readonly<Record<keyof AppendTerms, string>> = {
+  expectedSeq: "expected_seq",
+  fencingToken: "fencing_token",
+  close: "close",
+};
+
+/** The terms under the names of the API: for the query of a request, and for a message of a session. */
+export function apiTerms(terms: AppendTerms): Query {
+  return Object.fromEntries(
+    Object.entries(apiNames).map(([name, api]) => [api, terms[name as keyof AppendTerms]]),
+  );
 }
 
 /** Where the records of an append are. */
@@ -39,7 +63,7 @@ export interface Appended {
   readonly closed: boolean;
 }
 
-interface Sending extends AppendOptions, Pick<Call, "history"> {
+interface Sending extends AppendTerms, Pick<Call, "history" | "signal"> {
   /** Called when the log did not exist, and was created. */
   readonly onCreated?: (() => void) | undefined;
 }
@@ -55,8 +79,8 @@ export async function appendBatch(
   producer: ProducerBatch,
   options: Sending,
 ): Promise<Appended> {
-  const path = `logs/${encodeURIComponent(log)}`;
-  const send = (): Promise<Appended> => sendBatch(connection, `${path}/records`, records, producer, options);
+  const send = (): Promise<Appended> =>
+    sendBatch(connection, logPath(log, "records"), records, producer, options);
   try {
     return await send();
   } catch (error) {
@@ -65,7 +89,7 @@ export async function appendBatch(
     const isMissing = isProblem(error, "log-not-found") && error.problem.deleted !== true;
     // The log of a producer that has stored batches was lost with them.
     if (!isMissing || producer.seq > 0 || connection.options.createsLogs === false) throw error;
-    await create(connection, path, error, options.signal);
+    await create(connection, logPath(log), error, options.signal);
     options.onCreated?.();
     return send();
   }
@@ -91,12 +115,12 @@ async function sendBatch(
   path: string,
   records: readonly string[],
   { id, epoch, seq }: ProducerBatch,
-  { expectedSeq, fencingToken, close, signal, history }: Sending,
+  { signal, history, ...terms }: Sending,
 ): Promise<Appended> {
   const call = {
     method: "POST",
     path,
-    query: { expected_seq: expectedSeq, fencing_token: fencingToken, close },
+    query: apiTerms(terms),
     headers: {
       "Content-Type": "application/json",
       "Producer-Id": id,
@@ -125,34 +149,29 @@ export interface ProducerBatch {
   readonly seq: number;
 }
 
-/** A producer whose next append has this sequence number. */
-interface Lane {
-  readonly id: string;
-  readonly seq: number;
-}
-
 /**
  * Makes single appends to one log happen exactly once: each has a producer for itself while it is under way, and leaves
  * it to the next one. So there are as many producers as there were appends at the same time.
  */
 export class ProducerPool {
-  #idle: Lane[] = [];
+  /** The producers without an append under way, each with the number of its next batch. */
+  #free: Omit<ProducerBatch, "epoch">[] = [];
 
   async run<T>(append: (batch: ProducerBatch, history: History) => Promise<T>): Promise<T> {
-    const { id, seq } = this.#idle.pop() ?? { id: randomId(), seq: 0 };
+    const { id, seq } = this.#free.pop() ?? { id: randomId(), seq: 0 };
     const history = { isUncertain: false };
     try {
       const result = await append({ id, epoch: 0, seq }, history);
-      this.#idle.push({ id, seq: seq + 1 });
+      this.#free.push({ id, seq: seq + 1 });
       return result;
     } catch (error) {
       if (seq > 0 && isProblem(error, "producer-sequence-gap")) {
         // The log has forgotten its producers: it was deleted and created again.
-        this.#idle = [];
+        this.#free = [];
         return this.run(append);
       }
       // Another batch with the number of one that is stored would be taken for it.
-      if (!history.isUncertain) this.#idle.push({ id, seq });
+      if (!history.isUncertain) this.#free.push({ id, seq });
       throw error;
     }
   }

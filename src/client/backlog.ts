@@ -1,5 +1,5 @@
 import { lowered } from "../soft-invariant.ts";
-import { type Appended, type AppendOptions, type ProducerBatch, randomId } from "./appending.ts";
+import { type Appended, type AppendTerms, type ProducerBatch, randomId } from "./appending.ts";
 
 /** How a producer gathers records into batches. */
 export interface Gathering {
@@ -50,12 +50,13 @@ export class Backlog {
   }
 
   /** Adds a record, a JSON text. */
-  add(record: string): Promise<Place> {
+  add(record: string, closesLog: boolean): Promise<Place> {
     const bytes = notAscii.test(record) ? utf8.encode(record).length : record.length;
     const batch = this.#batchFor(bytes);
     const place = batch.add(record, bytes);
     this.#memory += bytes + recordCost;
-    if (batch.count === this.#limits.batchRecords) this.hurry();
+    batch.closesLog = closesLog;
+    if (closesLog || batch.count === this.#limits.batchRecords) this.hurry();
     else this.#timer ??= setTimeout(() => this.hurry(), this.#limits.lingerMs);
     return place;
   }
@@ -124,6 +125,8 @@ export class Batch {
   isReady = false;
   /** An attempt to append it got no answer: it may be stored. */
   isUncertain = false;
+  /** The log is closed together with this batch. */
+  closesLog = false;
   #records: string[] = [];
   #sealed: string | null = null;
   readonly #places: Promise<Place>[] = [];
@@ -179,7 +182,7 @@ export class Batch {
 }
 
 /** Which producer appends, and on which conditions. */
-export interface Identity extends Pick<AppendOptions, "fencingToken"> {
+export interface Identity extends Pick<AppendTerms, "fencingToken"> {
   /** A new producer of a name ends the one before it, in this log. At most 255 visible ASCII characters, without a comma. */
   readonly name?: string | undefined;
   /** Counts the producers of this name, so it must be higher than that of the one before. Without it the clock does this. */
@@ -216,13 +219,11 @@ export class Numbering {
     return { id: this.#id, epoch: this.#epoch, seq: this.#seq + at };
   }
 
-  /** Only the first batch that is stored has an expected place: the others follow it. */
-  conditions(at: number): Pick<AppendOptions, "expectedSeq" | "fencingToken"> {
+  /** The terms of a batch. Only the first batch that is stored has an expected place: the others follow it. */
+  terms(at: number, { closesLog }: Batch): AppendTerms {
     const { expectedSeq, fencingToken } = this.#identity;
-    return {
-      ...(fencingToken === undefined ? {} : { fencingToken }),
-      ...(expectedSeq === undefined || this.#hasStored || at > 0 ? {} : { expectedSeq }),
-    };
+    const isFirst = at === 0 && !this.#hasStored;
+    return { fencingToken, expectedSeq: isFirst ? expectedSeq : undefined, close: closesLog || undefined };
   }
 
   /** The first batch is stored. */

@@ -1,6 +1,44 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { isProblem, TimberlineError } from "./errors.ts";
 
+/** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
+export interface LogRecord<Json = unknown> {
+  /** Its place in the log: counts from 0 without gaps. */
+  readonly seq: number;
+  /** The leader's clock when it was appended, ms since the epoch; never decreases within a log. */
+  readonly timestamp: number;
+  /** As they were appended; `{}` if there were none. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** The value; `undefined` if the record is a text or bytes. */
+  readonly json: Json;
+  /** The text, if the record is one. */
+  readonly data?: string;
+  /** The bytes, if the record is neither a JSON value nor a text. */
+  readonly bytes?: Uint8Array<ArrayBuffer>;
+}
+
+interface WithHeaders {
+  /** Up to 64 texts, which come back with the record. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A record to append: a JSON value, a text or bytes. A log with a schema takes only JSON values. */
+export type RecordInput<Json = unknown> = WithHeaders &
+  (
+    | { readonly json: Json }
+    | (unknown extends Json ? { readonly data: string } | { readonly bytes: Uint8Array } : never)
+  );
+
+/** A record as the API gives it. */
+export interface WireRecord {
+  readonly seq: number;
+  readonly timestamp: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly json?: unknown;
+  readonly data?: string;
+  readonly base64?: string;
+}
+
 /** Turns records into the JSON of the API, and back. With a schema it checks each value in both directions. */
 export class Codec<In, Out> {
   readonly #schema: StandardSchemaV1<In, Out> | undefined;
@@ -40,19 +78,16 @@ export class Codec<In, Out> {
   }
 }
 
-/** The part of a codec that readers use. */
-export type Decoder<Out> = Pick<Codec<never, Out>, "decode">;
-
 /** Decodes pages that are not empty. A reader gets all records before one that does not fit the schema. */
 export async function* decodedPages<Out>(
-  codec: Decoder<Out>,
+  codec: Pick<Codec<never, Out>, "decode">,
   pages: AsyncIterable<readonly WireRecord[]>,
 ): AsyncGenerator<readonly LogRecord<Out>[], void, undefined> {
   for await (const records of pages) if (records.length > 0) yield* decodedPage(codec, records);
 }
 
 async function* decodedPage<Out>(
-  codec: Decoder<Out>,
+  codec: Pick<Codec<never, Out>, "decode">,
   records: readonly WireRecord[],
 ): AsyncGenerator<readonly LogRecord<Out>[], void, undefined> {
   try {
@@ -64,9 +99,6 @@ async function* decodedPage<Out>(
     throw error;
   }
 }
-
-/** The part of a codec that producers use. */
-export type Encoder<In> = Pick<Codec<In, unknown>, "encodeOne">;
 
 /**
  * Other members are left out, so a record that was read can be appended again. Throws a `TypeError` where the API would refuse
@@ -98,44 +130,6 @@ function checked<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null):
   throw new TimberlineError({ kind: "invalid-value", status: 0, detail, seq, issues });
 }
 
-/** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
-export interface LogRecord<Json = unknown> {
-  /** Its place in the log: counts from 0 without gaps. */
-  readonly seq: number;
-  /** The leader's clock when it was appended, ms since the epoch; never decreases within a log. */
-  readonly timestamp: number;
-  /** As they were appended; `{}` if there were none. */
-  readonly headers: Readonly<Record<string, string>>;
-  /** The value; `undefined` if the record is a text or bytes. */
-  readonly json: Json;
-  /** The text, if the record is one. */
-  readonly data?: string;
-  /** The bytes, if the record is neither a JSON value nor a text. */
-  readonly bytes?: Uint8Array<ArrayBuffer>;
-}
-
-interface WithHeaders {
-  /** Up to 64 texts, which come back with the record. */
-  readonly headers?: Readonly<Record<string, string>>;
-}
-
-/** A record to append: a JSON value, a text or bytes. A log with a schema takes only JSON values. */
-export type RecordInput<Json = unknown> = WithHeaders &
-  (
-    | { readonly json: Json }
-    | (unknown extends Json ? { readonly data: string } | { readonly bytes: Uint8Array } : never)
-  );
-
-/** A record as the API gives it. */
-export interface WireRecord {
-  readonly seq: number;
-  readonly timestamp: number;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly json?: unknown;
-  readonly data?: string;
-  readonly base64?: string;
-}
-
 /** Characters that one call may take as arguments in all runtimes. */
 const pieceLength = 8_192;
 
@@ -149,4 +143,13 @@ export function toBase64(bytes: Uint8Array): string {
 
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+/** Base64 for addresses, without padding (RFC 4648 §5). */
+export function toBase64Url(bytes: Uint8Array): string {
+  return toBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+
+export function fromBase64Url(text: string): Uint8Array<ArrayBuffer> {
+  return fromBase64(text.replaceAll("-", "+").replaceAll("_", "/"));
 }

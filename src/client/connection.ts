@@ -60,7 +60,7 @@ export class Connection {
     const { cluster = "main" } = options;
     const below = cluster === "main" ? "v1/" : `v1/clusters/${encodeURIComponent(cluster)}/`;
     if (!/^https?:/.test(String(options.url)))
-      throw new TypeError(`"${options.url}" is no address that begins with http:// or https://.`);
+      throw new TypeError(`"${options.url}" does not begin with http:// or https://.`);
     const { username, password, search, hash } = new URL(options.url);
     if (username + password !== "")
       throw new TypeError("The address has a user name or a password, but Timberline takes a token.");
@@ -193,6 +193,12 @@ export class Connection {
     });
     return result;
   }
+}
+
+/** The path of a log, or of something below it, such as `records`. */
+export function logPath(name: string, below?: string): string {
+  const path = `logs/${encodeURIComponent(name)}`;
+  return below === undefined ? path : `${path}/${below}`;
 }
 
 interface Question extends Omit<Call, "body"> {

@@ -1,5 +1,5 @@
 import { lowered } from "../soft-invariant.ts";
-import { type Appended, appendBatch } from "./appending.ts";
+import { type Appended, apiTerms, appendBatch } from "./appending.ts";
 import type { Backlog, Batch, Numbering } from "./backlog.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./errors.ts";
@@ -7,7 +7,7 @@ import { isUnfit, leavesOpen } from "./failure.ts";
 import { Socket, webSocketOf } from "./socket.ts";
 
 /** Where sessions can't begin, attempts to open one take at most this part of the time. */
-const partForAttempts = 0.1;
+const shareForAttempts = 0.1;
 
 /** Where a log is. */
 export interface LogHome {
@@ -15,7 +15,7 @@ export interface LogHome {
   readonly name: string;
 }
 
-export interface DeliveryOptions {
+interface DeliveryOptions {
   readonly home: LogHome;
   readonly numbering: Numbering;
   readonly backlog: Backlog;
@@ -86,7 +86,7 @@ export class Delivery {
     try {
       const hasBegun = await this.#session?.run();
       const now = performance.now();
-      if (hasBegun !== true) this.#sessionAfter = now + (now - startedAt) / partForAttempts;
+      if (hasBegun !== true) this.#sessionAfter = now + (now - startedAt) / shareForAttempts;
     } finally {
       this.#session = null;
     }
@@ -97,7 +97,7 @@ export class Delivery {
   async #appendAlone(first: Batch): Promise<void> {
     const { home, numbering, signal } = this.#options;
     const records = [first.seal()];
-    const options = { ...numbering.conditions(0), signal, history: first };
+    const options = { ...numbering.terms(0, first), signal, history: first };
     try {
       this.#stored(await appendBatch(home.connection, home.name, records, numbering.batch(0), options));
     } catch (error) {
@@ -218,7 +218,7 @@ class AppendSession {
     } finally {
       clearInterval(watch);
       socket.close();
-      const isRefused = answer?.kind === "error" && isRefusal(answer.problem);
+      const isRefused = answer?.kind === "error" && saysNothingHappened(answer.problem);
       for (const batch of backlog.batches.slice(isRefused ? 1 : 0, this.#sent)) batch.isUncertain = true;
     }
   }
@@ -246,9 +246,9 @@ class AppendSession {
 
   #message(batch: Batch, at: number): string {
     const { log, numbering } = this.#options;
-    const { expectedSeq: expected_seq, fencingToken: fencing_token } = numbering.conditions(at);
+    const terms = apiTerms(numbering.terms(at, batch));
     const producer = numbering.batch(at);
-    const head = JSON.stringify({ kind: "append", id: at, log, producer, expected_seq, fencing_token });
+    const head = JSON.stringify({ kind: "append", id: at, log, producer, ...terms });
     return `${head.slice(0, -1)},"records":[${batch.seal()}]}`;
   }
 
@@ -273,7 +273,7 @@ class AppendSession {
 }
 
 /** Whether this problem says that nothing happened. */
-function isRefusal(body: unknown): boolean {
+function saysNothingHappened(body: unknown): boolean {
   const problem = problemIn(body, 0);
   return problem !== null && !leavesOpen(problem);
 }

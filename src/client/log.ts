@@ -6,7 +6,7 @@ import {
   type ProducerPool,
 } from "./appending.ts";
 import { type Codec, decodedPages, type RecordInput, type WireRecord } from "./codec.ts";
-import { ask, type Connection, type History, listed } from "./connection.ts";
+import { ask, type Connection, type History, listed, logPath } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
 import type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
@@ -18,8 +18,8 @@ import {
   type PageOptions,
   type ReadOptions,
   Records,
-  readPage,
   readRecords,
+  wirePage,
 } from "./reading.ts";
 import { offsetOf, seqOf } from "./subscription.ts";
 import { Tail, type TailOptions } from "./tailing.ts";
@@ -44,13 +44,13 @@ export class Log<In = unknown, Out = In> {
   readonly name: string;
   readonly #connection: Connection;
   readonly #codec: Codec<In, Out>;
-  readonly #lanes: ProducerPool;
+  readonly #pool: ProducerPool;
 
-  constructor(name: string, connection: Connection, codec: Codec<In, Out>, lanes: ProducerPool) {
+  constructor(name: string, connection: Connection, codec: Codec<In, Out>, pool: ProducerPool) {
     this.name = name;
     this.#connection = connection;
     this.#codec = codec;
-    this.#lanes = lanes;
+    this.#pool = pool;
   }
 
   /** Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known. */
@@ -62,7 +62,7 @@ export class Log<In = unknown, Out = In> {
     const send = (producer: ProducerBatch, history?: History): Promise<Appended> =>
       appendBatch(this.#connection, this.name, batch, producer, { ...options, history });
     const { id } = options;
-    return id === undefined ? this.#lanes.run(send) : send({ id, epoch: 0, seq: 0 });
+    return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
   }
 
   /** Appends many records, fast and each exactly once. */
@@ -72,8 +72,9 @@ export class Log<In = unknown, Out = In> {
   }
 
   /** One page of records: from `from` up to a limit. `next` of the page is where the next one begins. */
-  page(options: PageOptions = {}): Promise<Page<Out>> {
-    return readPage(this.#connection, this.#path("records"), this.#codec, options);
+  async page(options: PageOptions = {}): Promise<Page<Out>> {
+    const page = await wirePage(this.#connection, this.#path("records"), options);
+    return { ...page, records: await this.#codec.decode(page.records) };
   }
 
   /** All records from `from` up to `until`, but none after the tail that the log has when the reading begins. */
@@ -194,8 +195,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   #path(below?: string): string {
-    const path = `logs/${encodeURIComponent(this.name)}`;
-    return below === undefined ? path : `${path}/${below}`;
+    return logPath(this.name, below);
   }
 }
 

@@ -56,15 +56,20 @@ export interface Signalled {
   readonly signal?: AbortSignal | undefined;
 }
 
-const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** A length of time: ms, or a text like `"30s"`, `"5m"`. */
+/** A length of time: a number of ms, or a text like `"30s"`, `"5m"`, `"1.5h"` or `"7d"`. */
 export type Duration = number | `${number}${keyof typeof unitsMs}`;
 
-/** Throws a `TypeError` for a text that is no duration. */
+/** A number with its unit, as whole ms. Null: the text is not a duration. */
+export function parseDuration(text: string): number | null {
+  const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text) ?? [];
+  return unit === undefined ? null : Math.round(Number(amount) * unitsMs[unit as keyof typeof unitsMs]);
+}
+
+/** A duration in ms. Throws a `TypeError` for any other text. */
 export function toMs(duration: Duration): number {
-  if (typeof duration === "number") return duration;
-  const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(duration) ?? [];
-  if (unit === undefined) throw new TypeError(`${duration} is no duration like 500 (ms) or "30s".`);
-  return Number(amount) * unitsMs[unit as keyof typeof unitsMs];
+  const ms = typeof duration === "number" ? duration : parseDuration(duration);
+  if (ms === null) throw new TypeError(`${duration} is not a duration like 500 (ms) or "30s".`);
+  return ms;
 }

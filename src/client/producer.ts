@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import type { AppendOptions } from "./appending.ts";
 import { Backlog, type Gathering, type Identity, Numbering, type Place } from "./backlog.ts";
-import type { Encoder, RecordInput } from "./codec.ts";
+import type { Codec, RecordInput } from "./codec.ts";
 import { Delivery, type LogHome } from "./delivery.ts";
 
 /** Who a producer is, and how it gathers records into batches. */
@@ -25,7 +26,7 @@ const room = Promise.resolve();
  * ```
  */
 export class Producer<In = unknown> implements AsyncDisposable {
-  readonly #codec: Encoder<In>;
+  readonly #codec: Pick<Codec<In, unknown>, "encodeOne">;
   readonly #backlog: Backlog;
   readonly #delivery: Delivery;
   /** Ends the session when all is done. */
@@ -34,7 +35,11 @@ export class Producer<In = unknown> implements AsyncDisposable {
   /** The first failure since the last report. */
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(home: LogHome, codec: Encoder<In>, { signal: given, ...options }: ProducerOptions) {
+  constructor(
+    home: LogHome,
+    codec: Pick<Codec<In, unknown>, "encodeOne">,
+    { signal: given, ...options }: ProducerOptions,
+  ) {
     const { signal: done } = this.#done;
     const signal = given === undefined ? done : AbortSignal.any([given, done]);
     const wake = (): void => this.#delivery.wake();
@@ -52,7 +57,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    * and `close`. The problem `batch-trimmed` is no failure: the record was stored, and is trimmed by now. Throws if the producer
    * is closed.
    */
-  append(record: RecordInput<In>): Promise<Place> {
+  append(record: RecordInput<In>, options?: Pick<AppendOptions, "close">): Promise<Place> {
     if (this.#isClosed) throw new Error("The producer is closed.");
     let text: string;
     try {
@@ -61,7 +66,8 @@ export class Producer<In = unknown> implements AsyncDisposable {
       this.#note(error);
       return rejected(error);
     }
-    return this.#backlog.add(text);
+    this.#isClosed = options?.close === true;
+    return this.#backlog.add(text, this.#isClosed);
   }
 
   /**

@@ -1,4 +1,4 @@
-import type { Decoder, LogRecord, WireRecord } from "./codec.ts";
+import type { LogRecord, WireRecord } from "./codec.ts";
 import type { Call, Connection, Query } from "./connection.ts";
 
 /** A place in a log: a sequence number, an end of the log, the last N records, or a time (ms since the epoch). */
@@ -53,26 +53,9 @@ export interface WirePage extends Omit<Page, "records"> {
   readonly records: readonly WireRecord[];
 }
 
-/** A position as the parameter `from`. */
-export function fromParameter(position: Position): string {
-  if (typeof position !== "object") return String(position);
-  return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
-}
-
 /** The parameters of a read's consistency. */
 export function consistencyQuery(connection: Connection, consistency: ReadOptions["consistency"]): Query {
   return consistency === "local" ? { consistency, min_index: connection.index } : {};
-}
-
-/** One page of a log. `path` is that of its records. */
-export async function readPage<Out>(
-  connection: Connection,
-  path: string,
-  codec: Decoder<Out>,
-  options: PageOptions,
-): Promise<Page<Out>> {
-  const page = await wirePage(connection, path, options);
-  return { ...page, records: await codec.decode(page.records) };
 }
 
 /** One page, with its records as they came. */
@@ -130,6 +113,12 @@ function callOf(
     signal,
     waitMs: waitMs ?? 0,
   };
+}
+
+/** A position as the parameter `from`. */
+function fromParameter(position: Position): string {
+  if (typeof position !== "object") return String(position);
+  return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
 }
 
 /** The records of a log, page by page. */

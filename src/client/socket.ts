@@ -1,4 +1,4 @@
-import { toBase64 } from "./codec.ts";
+import { toBase64Url } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
@@ -34,7 +34,7 @@ export class Socket<Message> {
   private constructor(socket: WebSocket, signal: AbortSignal) {
     this.#socket = socket;
     this.#signal = signal;
-    this.#beat = setInterval(() => this.#askForLife(), beatMs);
+    this.#beat = setInterval(() => this.#ping(), beatMs);
     socket.addEventListener("message", ({ data }) => this.#hear(data));
     for (const event of ["close", "error"] as const) socket.addEventListener(event, this.#end);
     signal.addEventListener("abort", this.close);
@@ -55,8 +55,8 @@ export class Socket<Message> {
     const token = await connection.token(signal);
     signal.throwIfAborted();
     const url = connection.url(path, query).replace(/^http/, "ws");
-    const protocols = token === undefined ? [protocol] : [protocol, tokenProtocol + base64Url(token)];
-    return new Socket(new Given(url, protocols), signal);
+    const bearer = token === undefined ? [] : [tokenProtocol + toBase64Url(new TextEncoder().encode(token))];
+    return new Socket(new Given(url, [protocol, ...bearer]), signal);
   }
 
   /** What is sent to a lost connection is lost. */
@@ -88,7 +88,7 @@ export class Socket<Message> {
     this.#wake();
   }
 
-  #askForLife(): void {
+  #ping(): void {
     if (this.#isAlive) {
       this.#isAlive = false;
       this.send(ping);
@@ -104,11 +104,4 @@ export class Socket<Message> {
     this.#signal.removeEventListener("abort", this.close);
     this.#wake();
   };
-}
-
-function base64Url(text: string): string {
-  return toBase64(new TextEncoder().encode(text))
-    .replaceAll("+", "-")
-    .replaceAll("/", "_")
-    .replaceAll("=", "");
 }

@@ -2,7 +2,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
 import type { ClusterDescription } from "./cluster-status.ts";
-import { Codec, fromBase64 } from "./codec.ts";
+import { Codec, fromBase64Url } from "./codec.ts";
 import { ask, Connection, listed, type Query } from "./connection.ts";
 import { Log } from "./log.ts";
 import type { LogDescription } from "./log-description.ts";
@@ -44,7 +44,7 @@ const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): Query => ({
 });
 
 /** Logs whose single appends share producers; the others begin with new ones. */
-const lanesMax = 1_000;
+const poolsMax = 1_000;
 
 /**
  * A client of one cluster. Make one and keep it: it remembers what it has written, so that its reads see that, and the
@@ -58,7 +58,7 @@ const lanesMax = 1_000;
  */
 export class Timberline {
   readonly #connection: Connection;
-  readonly #lanes = new Map<string, ProducerPool>();
+  readonly #pools = new Map<string, ProducerPool>();
 
   constructor(options: TimberlineOptions) {
     this.#connection = new Connection({ ...options, token: keptToken(options.token) });
@@ -68,7 +68,7 @@ export class Timberline {
   log(name: string): Log;
   log<In, Out>(name: string, options: { readonly schema: StandardSchemaV1<In, Out> }): Log<In, Out>;
   log<In, Out>(name: string, options: { readonly schema?: StandardSchemaV1<In, Out> } = {}): Log<In, Out> {
-    return new Log(name, this.#connection, new Codec(options.schema), this.#lanesOf(name));
+    return new Log(name, this.#connection, new Codec(options.schema), this.#poolOf(name));
   }
 
   /**
@@ -129,14 +129,14 @@ export class Timberline {
     return new Connection({ ...this.#connection.options, cluster: "main" });
   }
 
-  #lanesOf(name: string): ProducerPool {
-    const lanes = this.#lanes.get(name) ?? new ProducerPool();
+  #poolOf(name: string): ProducerPool {
+    const pool = this.#pools.get(name) ?? new ProducerPool();
     // The log that was used last is the newest again.
-    this.#lanes.delete(name);
-    this.#lanes.set(name, lanes);
-    const [oldest] = this.#lanes.keys();
-    if (this.#lanes.size > lanesMax && oldest !== undefined) this.#lanes.delete(oldest);
-    return lanes;
+    this.#pools.delete(name);
+    this.#pools.set(name, pool);
+    const [oldest] = this.#pools.keys();
+    if (this.#pools.size > poolsMax && oldest !== undefined) this.#pools.delete(oldest);
+    return pool;
   }
 }
 
@@ -161,8 +161,7 @@ function keptToken(source: TokenSource | undefined): TokenSource | undefined {
 function expiryOf(token: string): number {
   try {
     const [, claims = ""] = token.split(".");
-    const bytes = fromBase64(claims.replaceAll("-", "+").replaceAll("_", "/"));
-    const { exp } = JSON.parse(new TextDecoder().decode(bytes)) as { readonly exp?: number };
+    const { exp } = JSON.parse(new TextDecoder().decode(fromBase64Url(claims))) as { readonly exp?: number };
     return exp === undefined ? Number.POSITIVE_INFINITY : exp * 1_000;
   } catch {
     return Number.POSITIVE_INFINITY;

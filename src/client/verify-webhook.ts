@@ -1,4 +1,4 @@
-import { fromBase64 } from "./codec.ts";
+import { fromBase64Url } from "./codec.ts";
 import { Connection } from "./connection.ts";
 import { camelCased, TimberlineError } from "./errors.ts";
 import type { TimberlineOptions } from "./options.ts";
@@ -65,8 +65,8 @@ export async function verifyWebhook(request: Request, options: WebhookOptions): 
   const time = part("t");
   if (!(Math.abs(Date.now() - Number(time) * 1_000) <= ageMaxMs)) throw invalid("has no time, or an old one");
   const key = await keyOf(connection, part("kid"));
-  if (key === undefined) throw invalid("is of an unknown key");
-  if (!(await isSignature(part("ed25519"), key, `${time}.${body}`))) throw invalid("is not that of the body");
+  if (key === undefined) throw invalid("names an unknown key");
+  if (!(await isSignature(part("ed25519"), key, `${time}.${body}`))) throw invalid("does not match the body");
   const call = camelCased(JSON.parse(body) as Notification);
   if (call.subscriptionId !== options.subscription)
     throw invalid(`is for the subscription ${call.subscriptionId}, not for ${options.subscription}`);
@@ -97,8 +97,7 @@ async function keyOf(connection: Connection, kid: string): Promise<PublicKey | u
 async function isSignature(text: string, { kty, crv, x }: PublicKey, signed: string): Promise<boolean> {
   if (!signaturePattern.test(text)) return false;
   const key = await crypto.subtle.importKey("jwk", { kty, crv, x }, "Ed25519", false, ["verify"]);
-  const signature = fromBase64(text.replaceAll("-", "+").replaceAll("_", "/"));
-  return crypto.subtle.verify("Ed25519", key, signature, new TextEncoder().encode(signed));
+  return crypto.subtle.verify("Ed25519", key, fromBase64Url(text), new TextEncoder().encode(signed));
 }
 
 function invalid(why: string): TimberlineError {

@@ -18,7 +18,7 @@ export function manifest(): Manifest {
   return JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as Manifest;
 }
 
-/** What wrangler.toml says too, for the installed package, which has no such file. A test compares them. */
+// The next two constants repeat wrangler.toml, because the installed package has no such file. A test compares them.
 
 /** A local cluster behaves as one that is deployed with this date. */
 export const compatibilityDate = "2026-10-20";

@@ -118,7 +118,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
     upstream: `http://${HOST}/miniflare/`,
     ...(options.inspect === true ? { inspectorHost: HOST, inspectorPort: 0 } : {}),
     handleStructuredLogs(log) {
-      if (!isOfCrash(log)) onLog(log);
+      if (!isCrashDump(log)) onLog(log);
     },
     resourcePersistencePath: options.data,
     // Features that would write outside the data directory, or use the network.
@@ -148,7 +148,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
 }
 
 /** Whether it is workerd's output of an object that was crashed by request, or found the disk full: pages of addresses. */
-const isOfCrash = ({ message }: Logged): boolean =>
+const isCrashDump = ({ message }: Logged): boolean =>
   !message.startsWith(refusalNotice) &&
   /^NOSENTRY|a crash was asked for|SQLITE_FULL|SQLITE_IOERR_SHMSIZE/.test(message);
 
@@ -172,7 +172,7 @@ const objectBindings = (worker: string, objects: RuntimeOptions["objects"]) =>
 const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import.meta.url));
 
 /** The workerd process of one runtime, through restarts. */
-export interface RuntimeProcess {
+interface RuntimeProcess {
   /** Runs `start`. Its workerd process, and each later one that replaces it, belong to this object. */
   within<T>(start: () => T): T;
   /** The id of the process. Throws if none was started. */

@@ -13,7 +13,7 @@ const PARENT_POLL_MS = 100;
 
 type Vars = Readonly<Record<string, string>>;
 
-export interface ServeOptions {
+interface ServeOptions {
   /** 0 for any free port. Null for the default port, or a free one if that is in use. */
   readonly port: number | null;
   readonly data: string;
@@ -36,7 +36,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     const port = await choosePort(options.port);
     const which = data.isNew ? `a new cluster of ${data.nodes} nodes` : "the cluster";
     console.log(`Starting ${which} in ${options.data}`);
-    const vars = { ...options.vars, ...(options.makesToken ? authorization(path) : {}) };
+    const vars = { ...options.vars, ...(options.makesToken ? { ADMIN_TOKEN: adminToken(path) } : {}) };
     console.log(modeOf(vars));
     const cluster = await startLocked({ nodes: data.nodes, vars, port, signal, onLate }, data);
     try {
@@ -68,11 +68,15 @@ function interruption(): AbortSignal {
   return interrupted.signal;
 }
 
-/** Prints the token only once: a later start finds it in its file. */
-function authorization(data: string): { readonly ADMIN_TOKEN: string } {
-  const { token, file, isNew } = adminToken(data);
-  console.log(isNew ? `The admin token, kept in ${file}: ${token}` : `The admin token is in ${file}`);
-  return { ADMIN_TOKEN: token };
+/** The admin token in a data directory. The first start creates it in a file that only its owner can read, and prints it. */
+function adminToken(directory: string): string {
+  const file = join(directory, "admin-token");
+  const kept = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
+  // An empty token would turn authorization off.
+  const token = kept || randomBytes(32).toString("base64url");
+  if (kept === "") writeFileSync(file, `${token}\n`, { mode: 0o600 });
+  console.log(kept === "" ? `The admin token, kept in ${file}: ${token}` : `The admin token is in ${file}`);
+  return token;
 }
 
 function modeOf(vars: Vars): string {
@@ -108,22 +112,4 @@ Append a record, and follow the log, in another terminal:
 ${[...settings, "echo 'first light' | npx timberline append hello", "npx timberline tail hello -f"].map((line) => `  ${line}`).join("\n")}
 
 Stop with Ctrl-C.`;
-}
-
-/** The admin token of a local cluster, and whether this start has created it. */
-export interface AdminToken {
-  readonly token: string;
-  readonly file: string;
-  readonly isNew: boolean;
-}
-
-/** The token in a data directory, which only its owner can read; created if there is none yet. */
-function adminToken(directory: string): AdminToken {
-  const file = join(directory, "admin-token");
-  const kept = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
-  // An empty token would turn authorization off.
-  if (kept !== "") return { token: kept, file, isNew: false };
-  const token = randomBytes(32).toString("base64url");
-  writeFileSync(file, `${token}\n`, { mode: 0o600 });
-  return { token, file, isNew: true };
 }

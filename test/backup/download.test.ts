@@ -96,7 +96,7 @@ test("a file that is no backup is left alone", async () => {
   const path = join(directory, "file");
   for (const content of ["notes of mine", "\0\0\0\x09short"]) {
     writeFileSync(path, content);
-    await expect(open()).rejects.toThrow("no beginning of a backup");
+    await expect(open()).rejects.toThrow("not the beginning of a backup");
     expect(readFileSync(path, "utf8")).toBe(content);
   }
 });

@@ -26,6 +26,8 @@ function file(name: string, content: string | Uint8Array): string {
 
 const numbers = (count: number): string => Array.from({ length: count }, (_, i) => `${i}\n`).join("");
 
+const described = (log: string) => new Timberline({ url: cluster.url }).log(log).describe();
+
 describe("append and read", () => {
   test("give back the bytes of any files, one after the other", async () => {
     const contents = ["čtvrtek\r\n\n\nlast", randomBytes(200_000), "", "no end"];
@@ -42,7 +44,13 @@ describe("append and read", () => {
   test("keep the text of JSON values, and say which line is none", async () => {
     const values = '{"id": 12345678901234567890}\n\n[1.0]\n"\\u0041"\n';
     const appended = await program.pipe(values, "append", "json", "--format", "json", "--json");
-    expect(JSON.parse(appended.stdout)).toEqual({ records: 3, duplicates: 0, start: 0, end: 3 });
+    expect(JSON.parse(appended.stdout)).toEqual({
+      records: 3,
+      duplicates: 0,
+      start: 0,
+      end: 3,
+      closed: false,
+    });
     const read = await program.run("read", "json");
     expect(read.stdout).toBe(values.replace("\n\n", "\n"));
     const wrong = await program.run("append", "json", "--format", "json", file("wrong", '{"id":1}\nid\n'));
@@ -95,10 +103,10 @@ describe("append and read", () => {
     first.child.kill("SIGINT");
     const { code, stderr } = await first.ended;
     expect(code).toBe(130);
-    const goOn = /Nothing is half done\. To go on:\n {2}npx timberline append once --producer (\S+) -- \S+/;
-    const [, producer = ""] = goOn.exec(stderr) ?? [];
+    const goOn = /Nothing is half done\. To go on:\n {2}npx timberline append once --id (\S+) -- \S+/;
+    const [, id = ""] = goOn.exec(stderr) ?? [];
     const [again] = await Promise.all([
-      program.run("append", "once", path, "--producer", producer),
+      program.run("append", "once", path, "--id", id),
       crashLeader(cluster.url),
     ]);
     expect(again).toMatchObject({ code: 0, stdout: expect.stringMatching(/of them stored before/) });
@@ -107,33 +115,31 @@ describe("append and read", () => {
 
   test("an append goes on also if its first batches were trimmed meanwhile", async () => {
     const [all, begin] = [numbers(3_000), numbers(2_000)];
-    await program.run("append", "trimmed", file("begin", begin), "--producer", "p");
+    await program.run("append", "trimmed", file("begin", begin), "--id", "p");
     await new Timberline({ url: cluster.url }).log("trimmed").trim(2_000);
     // Until its rows are removed, the place of a batch is known.
     const headers = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
     const retry = () =>
       fetch(`${cluster.url}/v1/logs/trimmed/records`, { method: "POST", headers, body: "0" });
     await expect.poll(async () => (await retry()).status, { timeout: 60_000 }).toBe(410);
-    const again = await program.run("append", "trimmed", file("all", all), "--producer", "p");
+    const again = await program.run("append", "trimmed", file("all", all), "--id", "p");
     expect(again.stdout).toMatch(/^Appended 3000 records, 2000 of them stored before/);
     expect((await program.run("read", "trimmed")).stdout).toBe(all.slice(begin.length));
   });
 
-  test("a producer that has appended another input is refused, and nothing is left out in silence", async () => {
-    await program.run("append", "twice", file("first", "1\n2\n"), "--producer", "p");
+  test("an id that has appended another input is refused, and nothing is left out in silence", async () => {
+    await program.run("append", "twice", file("first", "1\n2\n"), "--id", "p");
     for (const content of ["1\n3\n", "1\n"]) {
-      const other = await program.run("append", "twice", file("other", content), "--producer", "p");
+      const other = await program.run("append", "twice", file("other", content), "--id", "p");
       expect(other).toMatchObject({ code: 1, stderr: expect.stringContaining("other records before") });
     }
-    expect((await program.pipe("1\n2\n", "append", "twice", "--producer", "p")).stdout).toContain(
-      "2 of them",
-    );
+    expect((await program.pipe("1\n2\n", "append", "twice", "--id", "p")).stdout).toContain("2 of them");
   });
 
   test("a file is whole after crashes of the leader and a restart of the cluster", async () => {
     const content = `${numbers(20_000)}the last line has no newline`;
     const path = file("whole", content);
-    const again = ["append", "whole", path, "--producer", "p"] as const;
+    const again = ["append", "whole", path, "--id", "p"] as const;
     const { ended } = program.start(...again);
     const log = new Timberline({ url: cluster.url }).log("whole");
     for (const crashAt of [1_000, 5_000, 9_000, 13_000, 17_000]) {
@@ -150,11 +156,17 @@ describe("append and read", () => {
     await cluster.start();
     expect((await program.run("read", "whole")).stdout).toBe(content);
     const { stdout } = await program.run(...again, "--json");
-    expect(JSON.parse(stdout)).toEqual({ records: 20_001, duplicates: 20_001, start: 0, end: 20_001 });
+    expect(JSON.parse(stdout)).toEqual({
+      records: 20_001,
+      duplicates: 20_001,
+      start: 0,
+      end: 20_001,
+      closed: false,
+    });
   });
 
   test("lines that others write are stored as they come, and no half one when it is interrupted", async () => {
-    const run = program.start("append", "live");
+    const run = program.start("append", "live", "--close");
     run.child.stdin.write("one\ntwo\nhal");
     await run.until("stderr", /Created the log live/);
     const read = async () => (await program.run("read", "live")).stdout;
@@ -165,6 +177,31 @@ describe("append and read", () => {
       stderr: expect.stringContaining("Interrupted. Appended 2 records at 0 to 1."),
     });
     expect(await read()).toBe("one\ntwo\n");
+    expect(await described("live")).toMatchObject({ closed: false });
+  });
+
+  test("--close closes the log with the last batch, and the same run again changes nothing", async () => {
+    const again = ["append", "closed", file("closed", numbers(2_000)), "--id", "run-1", "--close", "--json"];
+    const total = { records: 2_000, start: 0, end: 2_000, closed: true };
+    expect(JSON.parse((await program.run(...again)).stdout)).toEqual({ ...total, duplicates: 0 });
+    expect(JSON.parse((await program.run(...again)).stdout)).toEqual({ ...total, duplicates: 2_000 });
+    expect(await program.pipe("late\n", "append", "closed")).toMatchObject({ code: 3 });
+  });
+
+  test("--close closes the log when a live input ends", async () => {
+    const { stdout } = await program.pipe("one\n", "append", "ended", "--close");
+    expect(stdout).toMatch(/^Appended 1 record at 0, .* The log is closed\.\n$/);
+    expect(await described("ended")).toMatchObject({ tail: 1, closed: true });
+  });
+
+  test("--close with a condition closes the log only if the condition holds", async () => {
+    const close = (input: string, seq: string) =>
+      program.pipe(input, "append", "guarded", "--close", "--expected-seq", seq);
+    expect(await close("one\n", "1")).toMatchObject({ code: 3 });
+    expect(await close("", "1")).toMatchObject({ code: 1, stderr: expect.stringContaining("stays open") });
+    expect(await described("guarded")).toMatchObject({ tail: 0, closed: false });
+    expect(await close("one\n", "0")).toMatchObject({ code: 0 });
+    expect(await described("guarded")).toMatchObject({ tail: 1, closed: true });
   });
 
   test("an interruption does not hide that the last batch failed", async () => {

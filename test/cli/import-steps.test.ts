@@ -77,7 +77,7 @@ test.each([
   [
     "a wrong producer",
     line(0, { producer: { id: "a b", epoch: 0, seq: 0 } }),
-    "Line 1 is no record: producer.id",
+    "Line 1 is not a record: producer.id",
   ],
 ])("a file with %s is refused", async (_, lines, why) => {
   await expect(stepsOf(lines)).rejects.toThrow(why);

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { followLines } from "../../src/cli/commands/read.ts";
 import { shown } from "../../src/cli/files/write-out.ts";
-import { instant } from "../../src/cli/options.ts";
+import { duration, instant } from "../../src/cli/options.ts";
 import { Connection } from "../../src/client/connection.ts";
+import { toMs } from "../../src/client/options.ts";
 
 /** A page that ends at `next`, as the server gives it. */
 const page = (text: string, next: number, closed: boolean): Response =>
@@ -26,6 +27,14 @@ test("a time is read as the API reads it, and one that could be another is refus
   expect(instant("1790000000000")).toBe(1_790_000_000_000);
   const unclear = ["2026-01-31", "2026-01-31T08:00", "2026-02-31T08:00Z", "20261223", "1790000000", "foo 5"];
   for (const text of unclear) expect(() => instant(text), text).toThrow("2026-01-31T08:00+01:00");
+});
+
+test("a duration is read as the client reads it, and needs a unit", () => {
+  const texts = ["250ms", "90s", "15m", "1.1h", "7d"] as const;
+  expect(texts.map(duration)).toEqual([250, 90_000, 900_000, 3_960_000, 604_800_000]);
+  expect(texts.map(toMs)).toEqual(texts.map(duration));
+  for (const text of ["5", "0s", "-1s", "1w", "1 s", `${"9".repeat(20)}d`])
+    expect(() => duration(text), text).toThrow("its unit");
 });
 
 test("a terminal gets records with their control characters shown, and a pipe gets their bytes", () => {

@@ -12,6 +12,7 @@ export interface Append {
   readonly records: readonly { readonly json?: unknown; readonly data?: string }[];
   readonly expected_seq?: number;
   readonly fencing_token?: string;
+  readonly close?: boolean;
 }
 
 const now = 1_000;
@@ -35,13 +36,20 @@ export class FakeLog {
   }
 
   /** Throws the problem of a refusal. */
-  append({ producer, records, expected_seq, fencing_token }: Append): ReturnType<typeof appendedJson> {
+  append({
+    producer,
+    records,
+    expected_seq,
+    fencing_token,
+    close = false,
+  }: Append): ReturnType<typeof appendedJson> {
     const isJson = records.every(({ json }) => json !== undefined);
     const batch = { count: records.length, records: new Uint8Array(1) };
     const command = appendCommand("orders", batch, {
       producer,
       expectedSeq: expected_seq ?? null,
       fencingToken: fencing_token ?? null,
+      closes: close,
       contentType: isJson ? "application/json" : null,
     });
     const decision = decide(command, this.#storage.view(lastIndex(this.#storage)), now);

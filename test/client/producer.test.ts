@@ -229,6 +229,33 @@ describe("a producer", () => {
     expect([(await place).seq, server.log.values]).toEqual([0, [1]]);
   });
 
+  it.each<Luck>(["fine", "unanswered", "lost"])(
+    "closes the log with its last record, whose first attempt is %s",
+    async (luck) => {
+      const { server, log } = scene("fine", luck);
+      const producer = log.producer({ batchRecords: 2, lingerMs: 600_000 });
+      for (const json of [1, 2]) producer.append({ json });
+      const last = producer.append({ json: 3 }, { close: true });
+      expect(() => producer.append({ json: 4 })).toThrow("closed");
+      await vi.advanceTimersByTimeAsync(1_000);
+      expect(await last).toMatchObject({ seq: 2 });
+      await inTime(producer.close());
+      expect(await failureOf(log.append({ json: 5 }))).toMatchObject({ problem: { kind: "log-closed" } });
+      expect(server.log.values).toEqual([1, 2, 3]);
+    },
+  );
+
+  it("does not close the log of its successor", async () => {
+    const { log } = scene();
+    const old = log.producer(single);
+    await vi.advanceTimersByTimeAsync(1);
+    const successor = log.producer(single);
+    await append(successor, 1);
+    await vi.advanceTimersByTimeAsync(1);
+    expect(String(await failureOf(old.append({ json: 2 }, { close: true })))).toEqual(stale);
+    expect(await append(successor, 3)).toEqual([1]);
+  });
+
   it("checks values by the log's schema, which may not be asynchronous", async () => {
     const { server } = scene();
     const client = server.connect();

@@ -95,6 +95,7 @@ export class UnluckyServer {
       records: JSON.parse(String(body)).records,
       ...(expected == null ? {} : { expected_seq: Number(expected) }),
       ...(token == null ? {} : { fencing_token: token }),
+      ...(searchParams.get("close") === "true" ? { close: true } : {}),
     };
     try {
       const answer = this.take(append, { way: "http", end: null });

@@ -56,7 +56,9 @@ test("a cluster that nobody could create says so at once, and its directory is r
   const temporary = mkdtempSync(join(tmpdir(), "timberline-testing-"));
   vi.stubEnv("TMPDIR", temporary);
   await expect(startTimberline({ nodes: 1, vars: { JWT_SECRET: "s" } })).rejects.toThrow("401");
-  await expect(startTimberline({ vars: { CORS_ORIGIN: "*" } })).rejects.toThrow("CORS_ORIGIN is no variable");
+  await expect(startTimberline({ vars: { CORS_ORIGIN: "*" } })).rejects.toThrow(
+    "CORS_ORIGIN is not a variable",
+  );
   expect(readdirSync(temporary)).toEqual([]);
   vi.unstubAllEnvs();
   rmSync(temporary, { recursive: true });

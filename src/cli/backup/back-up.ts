@@ -81,7 +81,7 @@ async function reasonOf(error: unknown, target: Target): Promise<string> {
     : "The backup does not go on.";
 }
 
-const otherCluster = "The backup to go on from is of another cluster, or of before a recovery.";
+const otherCluster = "The earlier backup is of another cluster, or was made before a recovery.";
 
 /** A backup that is being written, and maybe goes on from another one. */
 export class BackupFile implements Destination {
@@ -118,7 +118,7 @@ export class BackupFile implements Destination {
     }
     if (length === 0 && (await handle.stat()).size > 0) {
       await handle.close();
-      throw new Failure(`${path} is no beginning of a backup. Delete it, or choose another name.`);
+      throw new Failure(`${path} is not the beginning of a backup. Delete it, or choose another name.`);
     }
     await handle.truncate(length);
     return file;

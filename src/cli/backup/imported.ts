@@ -71,7 +71,7 @@ function fromRecord(line: Line): Imported {
   ];
   const [record] = values;
   if (record === undefined || values.length > 1)
-    throw new Failure(`Line ${line.number} is no record: it needs one of json, data and base64.`);
+    throw new Failure(`Line ${line.number} is not a record: it needs one of json, data and base64.`);
   return { ...past, record };
 }
 
@@ -81,7 +81,7 @@ function fromKafka(line: Line): Imported {
   const { key, value = message.payload, timestamp = message.ts, offset } = message;
   // A message that deletes its key has null, which is kept. A line without any value is something else.
   if (value === undefined)
-    throw new Failure(`Line ${line.number} is no message of Kafka: it needs a value or a payload.`);
+    throw new Failure(`Line ${line.number} is not a Kafka message: it needs a value or a payload.`);
   const { headers: given } = message;
   const pairs = [
     ...(Array.isArray(given) ? inTurn(given) : Object.entries(given ?? {})),
@@ -125,5 +125,5 @@ function checked<T extends z.ZodType>(line: Line, schema: T): z.infer<T> {
   const result = schema.safeParse(parsedRecord(line));
   if (result.success) return result.data;
   const [issue] = result.error.issues;
-  throw new Failure(`Line ${line.number} is no record: ${issue?.path.join(".")} ${issue?.message}`);
+  throw new Failure(`Line ${line.number} is not a record: ${issue?.path.join(".")} ${issue?.message}`);
 }

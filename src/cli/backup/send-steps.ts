@@ -1,4 +1,4 @@
-import { isProblem, TimberlineError } from "../../client/errors.ts";
+import { isProblem } from "../../client/errors.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import { pause } from "../../client/pause.ts";
 import type { Timberline } from "../../client/timberline.ts";
@@ -34,16 +34,16 @@ export async function sendSteps(
     isTold = true;
   };
   try {
-    for await (const group of groupsOf(steps)) {
+    for await (const commands of requestsOf(steps)) {
       const call = {
         method: "POST",
         path: `clusters/${encodeURIComponent(target.cluster)}/restore`,
         headers: { "Content-Type": "application/vnd.timberline.restore" },
-        body: new Uint8Array(pack(group)),
+        body: new Uint8Array(pack(commands)),
         isRepeatable: true,
       };
       await untilRoom(() => main.json(call), onFull);
-      done += group.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
+      done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
       progress.update(Math.min(done, total), total);
     }
   } finally {
@@ -59,28 +59,27 @@ async function untilRoom(send: () => Promise<unknown>, onFull: () => void): Prom
       await send();
       return;
     } catch (error) {
-      const isFull = error instanceof TimberlineError && error.problem.kind === "storage-full";
-      if (!isFull || performance.now() > deadline) throw error;
+      if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
       onFull();
       await pause(fullPauseMs);
     }
   }
 }
 
-async function* groupsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator<readonly RestoreCommand[]> {
-  let group: RestoreCommand[] = [];
+async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator<readonly RestoreCommand[]> {
+  let commands: RestoreCommand[] = [];
   let bytes = 0;
   for await (const command of steps) {
     const more = command.step.kind === "batch" ? command.step.records.length : 0;
-    if (group.length === RESTORE_STEPS_MAX || (group.length > 0 && bytes + more > bytesMax)) {
-      yield group;
-      group = [];
+    if (commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > bytesMax)) {
+      yield commands;
+      commands = [];
       bytes = 0;
     }
-    group.push(command);
+    commands.push(command);
     bytes += more;
   }
-  if (group.length > 0) yield group;
+  if (commands.length > 0) yield commands;
 }
 
 /**

@@ -1,5 +1,6 @@
+import { setImmediate } from "node:timers/promises";
 import { type Command, Option } from "commander";
-import { randomId } from "../../client/appending.ts";
+import { type AppendTerms, randomId } from "../../client/appending.ts";
 import { OutcomeUnknownError } from "../../client/errors.ts";
 import { connect } from "../connect.ts";
 import { exitCodes, Failure } from "../failure.ts";
@@ -7,14 +8,12 @@ import { type AppendTarget, appendBatches, batchesOf, nothing, type Total } from
 import { countRecords, type Input, inputsOf, recordsIn } from "../files/inputs.ts";
 import { type InputFormat, inputFormats } from "../files/records.ts";
 import { showProgress } from "../files/write-out.ts";
-import { whole } from "../options.ts";
-import { answer, quoted, say } from "../output.ts";
+import { name, whole } from "../options.ts";
+import { answer, onInterrupt, quoted, say } from "../output.ts";
 
-interface AppendCommandOptions {
+interface AppendCommandOptions extends AppendTerms {
   readonly format: InputFormat;
-  readonly producer?: string;
-  readonly expectedSeq?: number;
-  readonly fencingToken?: string;
+  readonly id?: string;
 }
 
 /** `timberline append`: files or the standard input, exactly once. */
@@ -33,30 +32,41 @@ export function appendCommand(program: Command): void {
         .default("lines"),
     )
     .option(
-      "--producer <ID>",
-      "go on with an append that was interrupted: the same input is appended only once",
+      "--id <ID>",
+      "a name for this append: if it is run again with the same input, nothing is stored twice",
+      name,
     )
     .option("--expected-seq <SEQ>", "only if this is the log's next sequence number", whole())
     .option("--fencing-token <TOKEN>", "only if this is the log's fencing token")
+    .option("--close", "close the log after the last record; that can't be undone")
     .action(append);
 }
 
 async function append(
   log: string,
   paths: readonly string[],
-  { format, producer = randomId(), ...conditions }: AppendCommandOptions,
+  { format, id, ...terms }: AppendCommandOptions,
   command: Command,
 ): Promise<void> {
   const inputs = await inputsOf(paths);
-  const target = {
-    ...{ connection: connect(command).connection, log, producer, ...conditions },
-    onCreated: () => say(`Created the log ${log}.`),
-  };
+  const { connection, timberline } = connect(command);
+  const onCreated = (): void => say(`Created the log ${log}.`);
+  const target = { connection, log, id: id ?? randomId(), ...terms, onCreated };
+  // Only a batch can carry a condition, so then the last batch must wait for the end of the input.
+  const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
+  const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);
   const startedAt = performance.now();
-  const isLive = command.getOptionValue("producer") === undefined && inputs.some(({ isFile }) => !isFile);
-  const total = isLive ? await appendLive(inputs, format, target) : await appendFiles(inputs, format, target);
+  let total = isLive ? await appendLive(inputs, format, target) : await appendFiles(inputs, format, target);
+  // No batch has closed the log if the input was live, or empty, or stored by an earlier run.
+  if (terms.close === true && !total.closed) {
+    if (closesOnCondition)
+      throw new Failure(
+        `${log} stays open: there was no new record, so the condition can't be checked. \`timberline logs close\` closes it without one.`,
+      );
+    total = { ...total, closed: (await timberline.log(log).close()).closed };
+  }
   const seconds = (performance.now() - startedAt) / 1_000;
-  await answer(command, total, () => summary(total, seconds));
+  await answer(command, total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
 }
 
 /** Always in the same batches, so that another run can go on. */
@@ -67,13 +77,12 @@ async function appendFiles(
 ): Promise<Total> {
   const expected = inputs.every(({ isFile }) => isFile) ? await countRecords(inputs, format) : null;
   const progress = showProgress("Appending");
-  const again = commandAgain(target.producer);
-  const onInterrupt = (): void => {
+  const again = commandAgain(target.id);
+  const release = onInterrupt(() => {
     progress.stop();
     say(`Interrupted. Nothing is half done. To go on:\n  ${again}`);
     process.exit(exitCodes.interrupted);
-  };
-  process.once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
+  });
   let total = nothing;
   try {
     for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), false), target)) {
@@ -91,7 +100,7 @@ async function appendFiles(
     throw error;
   } finally {
     progress.stop();
-    process.off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
+    release();
   }
 }
 
@@ -103,11 +112,15 @@ async function appendLive(
 ): Promise<Total> {
   if (process.stdin.isTTY) say("Type records, one a line. End with Ctrl-D.");
   const stop = new AbortController();
-  const onInterrupt = (): void => stop.abort();
-  process.once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
+  const release = onInterrupt(() => stop.abort());
   let total = nothing;
   try {
     for await (total of appendBatches(batchesOf(recordsIn(inputs, format, stop.signal), true), target));
+    // Ctrl-C also ends the program that writes the input. That end must not close the log.
+    if (target.close === true) {
+      await setImmediate();
+      stop.signal.throwIfAborted();
+    }
     return total;
   } catch (error) {
     const appended = total === nothing ? "Appended nothing" : `Appended ${placeOf(total)}`;
@@ -116,23 +129,23 @@ async function appendLive(
     if (total !== nothing) say(`${appended}. The rest failed:`);
     throw error;
   } finally {
-    process.off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
+    release();
   }
 }
 
 /** The command line of this run, with its producer. Without npx, the shell may not find the program. */
-function commandAgain(producer: string): string {
+function commandAgain(id: string): string {
   const given = process.argv.slice(2);
   // After `--` there are only files.
   const end = given.indexOf("--");
   const options = given.splice(0, end === -1 ? given.length : end);
-  if (!options.some((option) => option.startsWith("--producer"))) options.push("--producer", producer);
+  if (!options.some((option) => option.startsWith("--id"))) options.push("--id", id);
   const npx = process.env.npm_lifecycle_event === "npx" ? "npx " : "";
   return `${npx}timberline ${[...options, ...given].map(quoted).join(" ")}`;
 }
 
 function summary(total: Total, seconds: number): string {
-  if (total === nothing) return "Appended nothing: the input is empty.";
+  if (total.records === 0) return "Appended nothing: the input is empty.";
   const earlier = total.duplicates === 0 ? "" : `, ${total.duplicates} of them stored before`;
   return `Appended ${placeOf(total)}${earlier}, in ${seconds.toFixed(1)} s.`;
 }

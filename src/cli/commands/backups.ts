@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Moment, theEnd } from "../../backup/moment.ts";
+import { logPath } from "../../client/connection.ts";
 import { readLines } from "../../client/reading.ts";
 import type { ImportOptions } from "../backup/import-log.ts";
 import type { RestoreOptions } from "../backup/restore.ts";
@@ -16,7 +17,10 @@ export function backupCommand(program: Command): void {
     .description(
       "Back up a cluster: its logs, consumers and producers at one moment. Appends go on meanwhile.",
     )
-    .argument("<file>", "a new file. If the command is interrupted, the same one goes on where it stopped")
+    .argument(
+      "<file>",
+      "a new file. If the command is interrupted, the same command goes on where it stopped",
+    )
     .option("--since <FILE>", "only what came after the backup in this file, which `restore` then needs too")
     .action(async (file: string, { since }: { readonly since?: string }, command: Command) => {
       // Few commands need what reads and writes backups.
@@ -30,7 +34,7 @@ export function restoreCommand(program: Command): void {
   program
     .command("restore")
     .description("Bring back what a backup has, into an empty cluster. Run it again if it is interrupted.")
-    .argument("<files...>", "a file that `backup` has written, and in their order those that go on from it")
+    .argument("<files...>", "a file that `backup` has written, and then its --since files in their order")
     .option("--verify", "only check the files, and say what they have")
     .option("--log <LOG>", "only this log; the cluster may have others", name)
     .option("--as <NAME>", "with --log: its new name", name)
@@ -68,7 +72,7 @@ async function exportLog(
 ): Promise<void> {
   const { connection, timberline } = connect(command);
   const { restored } = await timberline.log(log).describe();
-  const path = `logs/${encodeURIComponent(log)}/export`;
+  const path = logPath(log, "export");
   const isOnTerminal = output === undefined && process.stdout.isTTY;
   const progress = isOnTerminal ? null : showProgress("Exporting");
   async function* chunks(): AsyncGenerator<Buffer> {

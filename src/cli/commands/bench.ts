@@ -7,7 +7,7 @@ import { connect } from "../connect.ts";
 import { exitCodes, Failure } from "../failure.ts";
 import { type Measured, measure } from "../measure.ts";
 import { duration, type GlobalOptions, name, whole } from "../options.ts";
-import { addYes, answer, regions, say } from "../output.ts";
+import { addYes, answer, onInterrupt, regions, say } from "../output.ts";
 import type { RehearseOptions } from "../rehearse/run.ts";
 
 /** A log that a crash leaves behind is deleted after so long, s. */
@@ -47,8 +47,7 @@ export function benchCommand(program: Command): void {
 /** Deletes the log in any case. */
 async function bench(log: Log, { time: forMs, writers, size }: BenchOptions): Promise<Result> {
   const stop = new AbortController();
-  const onInterrupt = (): void => stop.abort();
-  process.once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
+  const release = onInterrupt(() => stop.abort());
   say(`Appending and reading, ${exactSpan(forMs)} each.`);
   const load = { writers, forMs, signal: stop.signal };
   const data = "x".repeat(size);
@@ -59,7 +58,7 @@ async function bench(log: Log, { time: forMs, writers, size }: BenchOptions): Pr
     return { appends, reads };
   } finally {
     await log.delete();
-    process.off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
+    release();
   }
 }
 

@@ -26,7 +26,7 @@ export function clustersCommand(program: Command): void {
     .command("create")
     .description("Create a cluster. Then use it with --cluster.")
     .argument("<name>", "the name of the new cluster: a-z, 0-9 and -, at most 63 characters")
-    .argument("[regions...]", "where its 1, 3, 5 or 7 nodes live; without them as those of main", regions)
+    .argument("[regions...]", "where its 1, 3, 5 or 7 nodes live; by default the regions of main", regions)
     .addHelpText("after", regionHelp)
     .action(create);
   clusters
@@ -93,10 +93,10 @@ async function create(
 
 /** `timberline context`: clusters that a user comes back to. */
 export function contextCommand(program: Command): void {
-  const context = program.command("context").description("Note clusters by name, and choose among them.");
+  const context = program.command("context").description("Save clusters under names, and choose among them.");
   context
     .command("add")
-    .description("Note the cluster of --url (and --cluster), and use it from now on.")
+    .description("Save the cluster of --url (and --cluster), and use it from now on.")
     .argument("<name>", "a name of your choice")
     .option("--token-stdin", "read its token from the standard input; without this it is TIMBERLINE_TOKEN")
     .action(add);
@@ -110,7 +110,7 @@ export function contextCommand(program: Command): void {
     });
   context
     .command("ls")
-    .description("List them.")
+    .description("List the contexts.")
     .action((_: object, command: Command) => listContexts(readContexts(), command));
   context
     .command("rm")

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { asksForToken } from "../../http/auth/asks-for-token.ts";
 import { variableNames } from "../../local/manifest.ts";
 import { localData, targetOf } from "../connect.ts";
+import { name, whole } from "../options.ts";
 import { answer, quoted, say } from "../output.ts";
 import { makeProject } from "../project.ts";
 
@@ -19,20 +20,20 @@ interface DevOptions {
 export function devCommand(program: Command): void {
   program
     .command("dev")
-    .description("Runs a cluster on this machine until it is interrupted. Its logs are kept.")
+    .description("Run a cluster on this machine until it is interrupted. Its logs are kept.")
     .option(
       "--port <N>",
       "port on 127.0.0.1; 0: any free one (default: 8787, or a free one if that is in use)",
-      port,
+      whole(0, 65_535),
     )
-    .option("--data <DIR>", "the directory of the cluster's state", directory, localData)
+    .option("--data <DIR>", "the directory of the cluster's state", name, localData)
     .addOption(
       new Option("--nodes <N>", "how many nodes, at the first start (default: 3)").choices(["3", "5"]),
     )
-    .option("--auth", "asks for a token, as in production; the first start makes one that may do everything")
+    .option("--auth", "ask for a token, as in production; the first start makes one that may do everything")
     .option(
       "--var <NAME=VALUE>",
-      "sets a variable of the Worker; without =VALUE to that of the environment. May be given several times",
+      "set a variable of the Worker; without =VALUE, the value comes from the environment. May be given several times",
       variable,
     )
     .action(async (options: DevOptions, command: Command) => {
@@ -66,17 +67,6 @@ function refuseBadAuthorization({ auth, var: vars = {} }: DevOptions, command: C
     command.error("Add --auth: creating the cluster needs an admin token");
   if (process.env.ADMIN_TOKEN && vars.ADMIN_TOKEN === undefined && auth !== true)
     say("ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
-}
-
-function port(text: string): number {
-  const value = Number(text);
-  if (/^\d+$/.test(text) && value <= 65_535) return value;
-  throw new InvalidArgumentError("It is a whole number up to 65535.");
-}
-
-function directory(text: string): string {
-  if (text !== "") return text;
-  throw new InvalidArgumentError("It is the path of a directory.");
 }
 
 function variable(text: string, others: Vars = {}): Vars {

@@ -27,17 +27,18 @@ export function logsCommand(program: Command): void {
     .description("List logs by name, by size or by last change.")
     .argument("[prefix]", "only names that begin like this; without it all that the token allows")
     .addOption(
-      new Option("--sort <BY>", "the largest first, or those that changed last, each with that fact").choices(
-        ["size", "change"],
-      ),
+      new Option(
+        "--sort <BY>",
+        "put the largest logs first, or the logs that changed last, and show that value",
+      ).choices(["size", "change"]),
     )
     .action(list);
   addYes(logs.command("create"))
-    .description("Create a log, or replace the limits of what an existing one keeps.")
+    .description("Create a log, or change how much an existing log keeps.")
     .argument("<log>", "the name of the log")
     .option("--keep-for <TIME>", "trim older records, for example 7d", duration)
-    .option("--keep-records <N>", "keep so many records", whole(1))
-    .option("--keep-bytes <N>", "keep at least so many bytes", whole(1))
+    .option("--keep-records <N>", "keep the newest N records", whole(1))
+    .option("--keep-bytes <N>", "keep at least the newest N bytes", whole(1))
     .addOption(
       new Option("--keep-all", "remove these limits").conflicts(["keepFor", "keepRecords", "keepBytes"]),
     )
@@ -173,12 +174,14 @@ function logChangeCommands(logs: Command): void {
     .argument("<log>", "the name of the log")
     .action(remove);
   addYes(logs.command("trim"))
-    .description("Drop the records before a sequence number, for good.")
+    .description("Drop the records before a sequence number. That can't be undone.")
     .argument("<log>", "the name of the log")
     .argument("<seq>", "the first record that stays", whole())
     .action(trim);
   addYes(logs.command("close"))
-    .description("Close a log for good: it takes no more records, and its readers learn that it ends.")
+    .description(
+      "Close a log: it takes no more records, and its readers learn that it ends. That can't be undone.",
+    )
     .argument("<log>", "the name of the log")
     .action(close);
   logs

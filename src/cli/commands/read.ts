@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { Connection } from "../../client/connection.ts";
+import { Connection, logPath } from "../../client/connection.ts";
 import { type LinesPage, linesPage, type Position, readLines } from "../../client/reading.ts";
 import { connect } from "../connect.ts";
 import { formatOption, type OutputFormat, shown, showProgress, writeOut } from "../files/write-out.ts";
@@ -41,7 +41,7 @@ async function read(
   command: Command,
 ): Promise<void> {
   const { connection } = connect(command);
-  const path = `logs/${encodeURIComponent(log)}/records`;
+  const path = logPath(log, "records");
   const pages = readLines(connection, path, { ...range, limit: Math.min(limit, pageRecords) });
   const isOnTerminal = output === undefined && process.stdout.isTTY;
   // The records themselves show how far it is.
@@ -77,7 +77,7 @@ const waitMs = 30_000;
 export function tailCommand(program: Command): void {
   program
     .command("tail")
-    .description("Show the newest records of a log, and with -f those that come, until it is closed.")
+    .description("Show the newest records of a log, and with -f each new one until the log is closed.")
     .argument("<log>", "the log")
     .option("-n, --lines <N>", "how many records", whole(), 10)
     .option("-f, --follow", "wait for more")
@@ -96,7 +96,7 @@ async function tail(
   command: Command,
 ): Promise<void> {
   const { connection } = connect(command);
-  const path = `logs/${encodeURIComponent(log)}/records`;
+  const path = logPath(log, "records");
   if (follow === true) endWithReader();
   const chosen = isJson(command) ? "json" : format;
   const pages = follow === true ? followLines(connection, path, from) : readLines(connection, path, { from });

@@ -109,7 +109,7 @@ export function tokenCommand(program: Command): void {
   addLimits(creation);
   token
     .command("inspect")
-    .description("Show what a token allows, and until when: TIMBERLINE_TOKEN, or that of the context.")
+    .description("Show what a token allows, and until when: TIMBERLINE_TOKEN, or the context's token.")
     .option("--token-stdin", "read it from the standard input")
     .action(inspect);
 }
@@ -120,7 +120,7 @@ async function create(actions: readonly string[], options: CreateOptions, comman
   const secret = await secretFrom(process.env.JWT_SECRET, secretStdin);
   if (secret === undefined)
     throw new Failure(
-      "The secret is missing: set JWT_SECRET to that of the deployment, or use --secret-stdin.",
+      "The secret is missing: set JWT_SECRET to the same value as in the deployment, or use --secret-stdin.",
     );
   if (Buffer.byteLength(secret) < secretBytesMin)
     throw new Failure(
@@ -147,7 +147,7 @@ async function inspect({ tokenStdin }: { readonly tokenStdin?: true }, command: 
   const permissions = signedPermissions(token);
   if (permissions === null)
     throw new Failure(
-      "This is no signed token with permissions. The admin token may do everything, and never expires.",
+      "This is not a signed token with permissions. The admin token may do everything, and never expires.",
     );
   await answer(command, permissions, permissionsText);
 }

@@ -1,5 +1,5 @@
-import { appendBatch } from "../../client/appending.ts";
-import type { Connection } from "../../client/connection.ts";
+import { type AppendTerms, appendBatch } from "../../client/appending.ts";
+import { type Connection, logPath } from "../../client/connection.ts";
 import { isProblem } from "../../client/errors.ts";
 import { readLines } from "../../client/reading.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../log/limits.ts";
@@ -7,38 +7,14 @@ import { Failure } from "../failure.ts";
 import { bytesIn, type Outgoing } from "./records.ts";
 
 /**
- * Whether the log has these records from `start` on. Also true if the token may not read them, or they are trimmed: then nobody
- * can tell.
+ * Where batches go, and on which terms. `expectedSeq` is the place of the first record, and no other writer may come between the
+ * batches. `close` goes with the last batch. Each batch has the other terms.
  */
-async function wasAppended(
-  records: readonly string[],
-  start: number,
-  { connection, log }: { readonly connection: Connection; readonly log: string },
-): Promise<boolean> {
-  const stored: string[] = [];
-  try {
-    const path = `logs/${encodeURIComponent(log)}/records`;
-    const range = { from: start, until: start + records.length };
-    for await (const page of readLines(connection, path, range)) stored.push(...page.records);
-  } catch (error) {
-    if (isProblem(error, "forbidden", "trimmed")) return true;
-    throw error;
-  }
-  return bytesOf(stored).equals(bytesOf(records));
-}
-
-function bytesOf(records: readonly string[]): Buffer {
-  return Buffer.concat(records.map(bytesIn));
-}
-
-export interface AppendTarget {
+export interface AppendTarget extends AppendTerms {
   readonly connection: Connection;
   readonly log: string;
-  /** The same batches of the same producer are appended only once. */
-  readonly producer: string;
-  /** Only if the first record gets this sequence number, and no other writer comes between. */
-  readonly expectedSeq?: number | undefined;
-  readonly fencingToken?: string | undefined;
+  /** The producer's id. The same batches under the same id are appended only once. */
+  readonly id: string;
   /** Called when the log did not exist, and was created. */
   readonly onCreated?: () => void;
 }
@@ -48,29 +24,39 @@ export interface Total {
   readonly records: number;
   /** Records that an earlier run had appended. */
   readonly duplicates: number;
-  /** The position of the first record; null: there is none yet, or nobody knows any more. */
+  /** The position of the first record; null: there is none yet, or it is no longer known. */
   readonly start: number | null;
-  /** One past the last record; null: as above. */
+  /** One past the last record; null: as for `start`. */
   readonly end: number | null;
+  /** Whether the log is known to be closed now. */
+  readonly closed: boolean;
 }
 
-export const nothing: Total = { records: 0, duplicates: 0, start: null, end: null };
+export const nothing: Total = { records: 0, duplicates: 0, start: null, end: null, closed: false };
+
+interface Batch {
+  readonly records: readonly string[];
+  /** True if the input has ended. A batch of a live input leaves before that is known. */
+  readonly isLast: boolean;
+}
 
 /** Appends batches one after the other, and gives the total after each. Throws as `appendBatch` does. */
 export async function* appendBatches(
-  batches: AsyncIterable<readonly string[]>,
+  batches: AsyncIterable<Batch>,
   target: AppendTarget,
 ): AsyncGenerator<Total> {
   let total = nothing;
   let seq = 0;
-  for await (const batch of batches) {
+  for await (const { records, isLast } of batches) {
     const expectedSeq = target.expectedSeq === undefined ? undefined : (total.end ?? target.expectedSeq);
-    const { start, end, duplicate } = await appendOnce(batch, seq, { ...target, expectedSeq });
+    const terms = { expectedSeq, close: isLast ? target.close : undefined };
+    const { start, end, closed, duplicate } = await appendOnce(records, seq, { ...target, ...terms });
     total = {
-      records: total.records + batch.length,
-      duplicates: total.duplicates + (duplicate ? batch.length : 0),
+      records: total.records + records.length,
+      duplicates: total.duplicates + (duplicate ? records.length : 0),
       start: seq === 0 ? start : total.start,
       end,
+      closed,
     };
     seq += 1;
     yield total;
@@ -78,56 +64,74 @@ export async function* appendBatches(
 }
 
 /** Where a batch is, and whether an earlier run had appended it. */
-type Place = Pick<Total, "start" | "end"> & { readonly duplicate: boolean };
+type Place = Pick<Total, "start" | "end" | "closed"> & { readonly duplicate: boolean };
 
-async function appendOnce(batch: readonly string[], seq: number, target: AppendTarget): Promise<Place> {
+async function appendOnce(records: readonly string[], seq: number, target: AppendTarget): Promise<Place> {
+  const { connection, log, id, ...options } = target;
   try {
-    const { connection, log, producer: id, expectedSeq, fencingToken, onCreated } = target;
-    const options = {
-      ...(expectedSeq === undefined ? {} : { expectedSeq }),
-      ...(fencingToken === undefined ? {} : { fencingToken }),
-      onCreated,
-    };
-    const place = await appendBatch(connection, log, batch, { id, epoch: 0, seq }, options);
+    const place = await appendBatch(connection, log, records, { id, epoch: 0, seq }, options);
     const { start, end, duplicate } = place;
-    // A duplicate gets the positions of the first attempt, whose batch may have been another one.
-    if (duplicate && (end - start !== batch.length || !(await wasAppended(batch, start, target))))
+    // A duplicate gets the positions of the first attempt, which may have had other records.
+    if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
       throw new Failure(
-        `The producer ${target.producer} has appended other records before. To go on with them, give the same input; for a new one, leave out --producer.`,
+        `An append with the id ${id} has stored other records before. To go on with them, give the same input. For a new input, change --id or leave it out.`,
       );
     return place;
   } catch (error) {
     if (!isProblem(error, "batch-trimmed")) throw error;
-    // Its place is known only if no other writer could come between.
+    // The batch's place is known only if no other writer could come between.
     const { expectedSeq: start = null } = target;
-    return { start, end: start === null ? null : start + batch.length, duplicate: true };
+    return {
+      start,
+      end: start === null ? null : start + records.length,
+      closed: error.problem.closed,
+      duplicate: true,
+    };
   }
 }
 
+/** Whether the log has these records from `start` on. Also true if they can't be compared: not readable, or trimmed. */
+async function wasAppended(
+  records: readonly string[],
+  start: number,
+  { connection, log }: AppendTarget,
+): Promise<boolean> {
+  const stored: string[] = [];
+  try {
+    const range = { from: start, until: start + records.length };
+    for await (const page of readLines(connection, logPath(log, "records"), range))
+      stored.push(...page.records);
+  } catch (error) {
+    if (isProblem(error, "forbidden", "trimmed")) return true;
+    throw error;
+  }
+  return Buffer.concat(stored.map(bytesIn)).equals(Buffer.concat(records.map(bytesIn)));
+}
+
 /**
- * Gathers records into batches. Full ones: the same records always give the same batches, so it is safe to send them
- * again. `isLive`: no record waits for others that have not come yet.
+ * Gathers records into full batches. The same records always give the same batches, so another run can send them again. With
+ * `isLive`, no record waits for others that have not come yet.
  */
 export async function* batchesOf(
-  groups: AsyncIterable<readonly Outgoing[]>,
+  chunks: AsyncIterable<readonly Outgoing[]>,
   isLive: boolean,
-): AsyncGenerator<readonly string[]> {
-  let batch: string[] = [];
+): AsyncGenerator<Batch> {
+  let records: string[] = [];
   let bytes = 0;
-  const take = (): readonly string[] => {
-    const taken = batch;
-    batch = [];
+  const take = (isLast: boolean): Batch => {
+    const batch = { records, isLast };
+    records = [];
     bytes = 0;
-    return taken;
+    return batch;
   };
-  for await (const group of groups) {
-    for (const record of group) {
-      const isFull = batch.length === BATCH_RECORDS_MAX || bytes + record.bytes > BATCH_BYTES_MAX;
-      if (isFull && batch.length > 0) yield take();
-      batch.push(record.text);
+  for await (const chunk of chunks) {
+    for (const record of chunk) {
+      const isFull = records.length === BATCH_RECORDS_MAX || bytes + record.bytes > BATCH_BYTES_MAX;
+      if (isFull && records.length > 0) yield take(false);
+      records.push(record.text);
       bytes += record.bytes;
     }
-    if (isLive && batch.length > 0) yield take();
+    if (isLive && records.length > 0) yield take(false);
   }
-  if (batch.length > 0) yield take();
+  if (records.length > 0) yield take(true);
 }

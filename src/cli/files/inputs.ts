@@ -25,7 +25,7 @@ export async function inputsOf(paths: readonly string[]): Promise<readonly Input
 }
 
 /** Throws `Failure` if nothing can be read there. */
-export async function assertFile(path: string): Promise<Stats> {
+async function assertFile(path: string): Promise<Stats> {
   const found = await stat(path).catch(() => null);
   if (found === null) throw new Failure(`There is no file ${path}.`);
   if (found.isDirectory()) throw new Failure(`${path} is a directory: name its files.`);

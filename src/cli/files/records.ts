@@ -3,59 +3,13 @@ import { hasLoneSurrogate, memberOf, repeatedIn, rootStart } from "../../http/js
 import { RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { Failure } from "../failure.ts";
 
-const lineFeed = 0x0a;
-
-/** One line of an input. */
-export interface Line {
-  /** Its bytes without the newline; a carriage return before it belongs to the line. */
-  readonly bytes: Buffer;
-  /** Counts from 1. */
-  readonly number: number;
-  /** False only for a last line without a newline. */
-  readonly isTerminated: boolean;
-}
-
-/**
- * The lines of any bytes: those that each chunk completes. It needs memory only for a chunk and the longest line. Throws
- * `Failure` for a line of more than `bytesMax` bytes, before all of it has been read.
- */
-export async function* linesOf(
-  chunks: AsyncIterable<Buffer>,
-  bytesMax: number,
-): AsyncGenerator<readonly Line[]> {
-  let rest: Buffer[] = [];
-  let length = 0;
-  let number = 1;
-  const take = (part: Buffer): void => {
-    length += part.length;
-    if (length > bytesMax)
-      throw new Failure(`Line ${number} is longer than a record may be (${bytesMax} bytes).`);
-    rest.push(part);
-  };
-  const end = (isTerminated: boolean): Line => {
-    const line = { bytes: Buffer.concat(rest), number, isTerminated };
-    rest = [];
-    length = 0;
-    number += 1;
-    return line;
-  };
-  for await (const chunk of chunks) {
-    const lines: Line[] = [];
-    let start = 0;
-    for (let at = chunk.indexOf(lineFeed); at !== -1; at = chunk.indexOf(lineFeed, start)) {
-      take(chunk.subarray(start, at));
-      lines.push(end(true));
-      start = at + 1;
-    }
-    if (start < chunk.length) take(chunk.subarray(start));
-    yield lines;
-  }
-  if (length > 0) yield [end(false)];
-}
-
 /** What becomes a record: each line, each line as a JSON value, each line as `read --json` gives it, or a whole file. */
 export const inputFormats = ["lines", "json", "records", "file"] as const;
 export type InputFormat = (typeof inputFormats)[number];
+
+/** `records`: lines of `export`, or of `read --json`. `kafka`: messages with their key, value, headers and time. */
+export const importFormats = ["records", "kafka"] as const;
+export type ImportFormat = (typeof importFormats)[number];
 
 /** A record to send. */
 export interface Outgoing {
@@ -128,10 +82,10 @@ function sameRecord(line: Line): Outgoing {
   const json = memberOf(text, rootStart(text), "json") !== null;
   if (Number(json) + Number(data !== undefined) + Number(base64 !== undefined) !== 1)
     throw new Failure(
-      `Line ${line.number} is no record: it needs one of json, data and base64, as \`timberline read --json\` writes them. For JSON values of your own use --format json.`,
+      `Line ${line.number} is not a record: it needs one of json, data and base64, as \`timberline read --json\` writes them. For JSON values of your own use --format json.`,
     );
   if (typeof (data ?? base64 ?? "") !== "string")
-    throw new Failure(`Line ${line.number} is no record: data and base64 are texts.`);
+    throw new Failure(`Line ${line.number} is not a record: data and base64 are texts.`);
   const rest = JSON.stringify({ data, base64, headers });
   if (!json) return { text: rest, bytes: line.bytes.length };
   return {
@@ -193,6 +147,52 @@ function tooLong(): Failure {
   );
 }
 
-/** `records`: lines of `export`, or of `read --json`. `kafka`: messages with their key, value, headers and time. */
-export const importFormats = ["records", "kafka"] as const;
-export type ImportFormat = (typeof importFormats)[number];
+const lineFeed = 0x0a;
+
+/** One line of an input. */
+export interface Line {
+  /** Its bytes without the newline; a carriage return before it belongs to the line. */
+  readonly bytes: Buffer;
+  /** Counts from 1. */
+  readonly number: number;
+  /** False only for a last line without a newline. */
+  readonly isTerminated: boolean;
+}
+
+/**
+ * The lines of any bytes: those that each chunk completes. It needs memory only for a chunk and the longest line. Throws
+ * `Failure` for a line of more than `bytesMax` bytes, before all of it has been read.
+ */
+export async function* linesOf(
+  chunks: AsyncIterable<Buffer>,
+  bytesMax: number,
+): AsyncGenerator<readonly Line[]> {
+  let rest: Buffer[] = [];
+  let length = 0;
+  let number = 1;
+  const take = (part: Buffer): void => {
+    length += part.length;
+    if (length > bytesMax)
+      throw new Failure(`Line ${number} is longer than a record may be (${bytesMax} bytes).`);
+    rest.push(part);
+  };
+  const end = (isTerminated: boolean): Line => {
+    const line = { bytes: Buffer.concat(rest), number, isTerminated };
+    rest = [];
+    length = 0;
+    number += 1;
+    return line;
+  };
+  for await (const chunk of chunks) {
+    const lines: Line[] = [];
+    let start = 0;
+    for (let at = chunk.indexOf(lineFeed); at !== -1; at = chunk.indexOf(lineFeed, start)) {
+      take(chunk.subarray(start, at));
+      lines.push(end(true));
+      start = at + 1;
+    }
+    if (start < chunk.length) take(chunk.subarray(start));
+    yield lines;
+  }
+  if (length > 0) yield [end(false)];
+}
