@@ -7,9 +7,9 @@ import { expect, onTestFinished, test } from "vitest";
 test("a new project contains the package, which may be in a folder of any name", async () => {
   const root = mkdtempSync(join(tmpdir(), 'timberline $& "quoted" '));
   onTestFinished(() => rmSync(root, { recursive: true }));
-  for (const part of ["package.json", "templates", "src/cli/project", "src/local"])
+  for (const part of ["package.json", "templates", "src/cli/project.ts", "src/local"])
     cpSync(part, join(root, part), { recursive: true });
-  const program = `import { makeProject } from "./src/cli/project/make-project.ts"; makeProject("project");`;
+  const program = `import { makeProject } from "./src/cli/project.ts"; makeProject("project");`;
   execFileSync(process.execPath, ["--input-type=module", "--eval", program], { cwd: root });
   const { dependencies } = JSON.parse(readFileSync(join(root, "project/package.json"), "utf8"));
   expect(dependencies).toEqual({
