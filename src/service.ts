@@ -9,15 +9,15 @@ import { client, serveOwn } from "./own-client.ts";
 /** Any JSON value, as far as the types of Workers RPC can carry it: neither `unknown` nor a recursive type. */
 export type RemoteJson = null | boolean | number | string | object;
 
-/** Where to begin, without it at the earliest record; and how long `next` waits for records, ms; without it 20,000. */
+/** `from`: where to begin; by default the earliest record. `waitMs`: how long `next` waits for records; by default 20,000. */
 export type FollowOptions = Pick<PageOptions, "from" | "waitMs">;
 
 /**
- * For the other Workers of the account, by a service binding: they need no token, and may do everything. Its methods use
- * the logs of the cluster `main`. Of an error only the message arrives; it begins with the kind of the problem.
+ * The logs of the cluster `main` for the account's other Workers, through a service binding. They need no token, and may do
+ * everything. Only the message of an error arrives; it begins with the kind of the problem.
  */
 export class TimberlineService extends WorkerEntrypoint<Env> {
-  /** The whole API: for the client of this package, with `fetch` of the binding. */
+  /** Serves the whole API. Give the binding's `fetch` to this package's client. */
   override fetch(request: Request): Response | Promise<Response> {
     return serveOwn(request, this.env);
   }
@@ -31,7 +31,7 @@ export class TimberlineService extends WorkerEntrypoint<Env> {
     return this.#log(log).append(records, options);
   }
 
-  /** One page of records: from `from` up to a limit. `next` of the page is where the next one begins. */
+  /** One page of records, from `from` up to a limit. The page's `next` is where the next page begins. */
   read(log: string, options?: Omit<PageOptions, "signal">): Promise<Page<RemoteJson>> {
     return this.#log(log).page(options);
   }

@@ -12,34 +12,34 @@ import { bearer, crashNode, currentLeader, moveLeadership } from "./local/reques
 
 /** What a cluster for tests is like. */
 export interface StartOptions {
-  /** How many nodes the cluster has; the default is 3. One node starts fastest, and has no other to take over. */
+  /** How many nodes the cluster has. One node starts fastest, but then no other node can take over. @default 3 */
   readonly nodes?: 1 | 3 | 5;
-  /** If it is set, requests need this bearer token, and may do everything with it. */
+  /** The bearer token that requests need. It allows everything. @default requests need no token */
   readonly token?: string;
-  /** The port on 127.0.0.1; the default is a free one. */
+  /** The port on 127.0.0.1. @default a free port */
   readonly port?: number;
-  /** A directory whose logs survive `stop`. The default is a temporary one, which `stop` removes. */
+  /** A directory whose logs survive `stop`. @default a temporary directory, which `stop` removes */
   readonly data?: string;
-  /** Variables of the Worker, such as `CORS_ORIGINS` or `JWT_SECRET`. */
+  /** Variables of the Worker, such as `CORS_ORIGINS` or `JWT_SECRET`. @default {} */
   readonly vars?: Readonly<Record<string, string>>;
 }
 
 /** A cluster on this machine that runs until it is stopped. */
 export interface LocalTimberline extends AsyncDisposable {
-  /** The address of its API, such as `http://127.0.0.1:41234`. */
+  /** The address of the API, such as `http://127.0.0.1:41234`. */
   readonly url: string;
   /**
    * Crashes a node, or the leader: it loses its memory, and its requests are cut off. It starts again by itself. Resolves
    * with the node's number.
    */
   crash(node?: number): Promise<number>;
-  /** Moves leadership to a node, or to any other than the present leader. Resolves with the new leader. */
+  /** Makes a node the leader; by default any other than the current leader. Resolves with the new leader. */
   moveLeader(node?: number): Promise<number>;
   /** Ends the cluster; more calls change nothing. */
   stop(): Promise<void>;
 }
 
-/** Short, so that a test does not wait long for the next leader. */
+/** Short timeouts, so that a test does not wait long for the next leader. */
 const quick = { ELECTION_TIMEOUT_MS: "500", HEARTBEAT_MS: "50" };
 
 /**

@@ -11,7 +11,7 @@ import type { Region } from "./routing/regions.ts";
 import { type Api, createApi } from "./routing/visit.ts";
 import { streamRoutes } from "./streams/route-table.ts";
 
-/** All faces in one app: its `/openapi.json` tells of all of them. */
+/** Both HTTP APIs in one app, whose `/openapi.json` describes both. */
 export function createWholeApp(api: Api): LazyApp {
   const app = createApp(api);
   streamRoutes(app, api);
@@ -25,9 +25,9 @@ export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
   /** Web origins whose pages may use the API, or `*` for all. Like the variable `CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
   /**
-   * Says what the caller of a request may do, for example by the site's own cookie; null: it is not known, which is 401.
-   * It replaces the tokens. It gets the request as it came, but without the cookies if a page of another origin sent it, and
-   * must not read its body. If it throws, nothing happens, and the answer is 500.
+   * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401. It
+   * replaces the tokens. It gets the request as it came, but without cookies if a page of another origin sent it. It must not
+   * read the body. If it throws, nothing happens, and the answer is 500.
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }
@@ -37,7 +37,7 @@ export const wholeApp = createWholeApp(createApi(isolate));
 
 /**
  * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker starts.
- * @param options those in code; the others are variables
+ * @param options the settings in code; all other settings are variables
  */
 export function timberline<Bindings extends object = Cloudflare.Env>({
   regions,
@@ -47,10 +47,10 @@ export function timberline<Bindings extends object = Cloudflare.Env>({
   return mounted(wholeApp, options);
 }
 
-/** A node stores the path that leads to the API with each socket, and has little room there. Characters. */
+/** The longest path that leads to the API, characters. A node stores it with each socket, and has little room there. */
 const prefixLengthMax = 1_000;
 
-/** An app as a part of another one, wherever that puts it. */
+/** Makes an app a part of another app, under any path. */
 export function mounted<Bindings extends object>(
   inner: Pick<Hono<AppEnv>, "fetch">,
   { origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,

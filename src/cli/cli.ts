@@ -4,7 +4,7 @@ import { exitCodeOf, exitCodes, sentenceOf } from "./failure.ts";
 import { say } from "./output.ts";
 import { makeProgram } from "./program.ts";
 
-// A reader such as `head` has seen enough. Otherwise the answer can't be written, for example to a full disk.
+// EPIPE: a reader such as `head` has seen enough. Any other error is a failure, for example of a full disk.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code === "EPIPE") process.exit(exitCodes.done);
   say(error.message);

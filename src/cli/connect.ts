@@ -13,20 +13,20 @@ import { Failure, sentenceOf } from "./failure.ts";
 import type { GlobalOptions } from "./options.ts";
 import { say } from "./output.ts";
 
-/** What a command speaks to its cluster with. */
+/** The connections of a command to its cluster. */
 export interface Client {
   readonly target: Target;
   readonly timberline: Timberline;
-  /** For records, whose text is to stay as it is. */
+  /** A plain connection, for records whose text must stay as it is. */
   readonly connection: Connection;
-  /** For what is below `clusters/NAME`, whichever cluster it is. */
+  /** A connection to `main`, for the paths below `clusters/NAME`. */
   readonly main: Connection;
 }
 
 /** The cluster that the options, the environment or the context name. No request is sent. */
 export function connect(command: Command): Client {
   const target = targetOf(command.optsWithGlobals<GlobalOptions>());
-  // Asks once, and says nothing itself.
+  // The observer asks once, and prints nothing.
   const observer = new Timberline({ ...target, retryForMs: 0 }).cluster();
   const options = { ...target, onAttempt: tellTrouble(() => observer.status()) };
   return {
@@ -37,7 +37,7 @@ export function connect(command: Command): Client {
   };
 }
 
-/** Problems that pass, so that the client tries again. */
+/** Temporary problems, after which the client tries again. */
 const passing: readonly Problem["kind"][] = [
   "unreachable",
   "unexpected-answer",
@@ -53,8 +53,8 @@ const passing: readonly Problem["kind"][] = [
 ];
 
 /**
- * Says once that there is no answer, or no leader, until there is one again. Only the next attempt shows that there was one:
- * a write that may have happened is not always sent again. If too few nodes answer, it says so after the first attempt.
+ * Tells the user once per outage that the command tries again. It waits for the second attempt, because a write that may have
+ * happened is not always sent again. If too few nodes answer, it says so after the first attempt.
  */
 function tellTrouble(look: () => Promise<ClusterStatus>): (attempt: Attempt) => void {
   let isTold = false;
@@ -92,7 +92,7 @@ export interface Target {
   readonly token: string | undefined;
 }
 
-/** The options count before the environment, and that before the current context: for the address, and for the token. */
+/** The target of a command. For the address and the token, options come first, then the environment, then the current context. */
 export function targetOf({ url, cluster, context }: GlobalOptions): Target {
   const given = context === undefined ? url || process.env.TIMBERLINE_URL || undefined : undefined;
   const chosen = given === undefined ? chosenContext(context) : undefined;
@@ -109,8 +109,8 @@ export function targetOf({ url, cluster, context }: GlobalOptions): Target {
 }
 
 /**
- * The cluster that `timberline dev` runs for this project. If it does not run, another one may have its address by now, so this
- * throws `Failure`. Without such a cluster it is the usual address on this machine.
+ * The address of the cluster that `timberline dev` runs for this project; without such a cluster, the usual local address. Throws
+ * `Failure` if the cluster is stopped, because another one may have its address by now.
  */
 function localUrl(): string {
   for (const folder of new Set([process.cwd(), projectFolder()])) {
@@ -125,7 +125,7 @@ function localUrl(): string {
   return "http://127.0.0.1:8787";
 }
 
-/** The nearest folder with a package; without one this folder. */
+/** The nearest folder with a package.json, or else the working directory. */
 function projectFolder(): string {
   let folder = process.cwd();
   while (!existsSync(join(folder, "package.json")))
@@ -147,7 +147,7 @@ export interface Context {
 }
 
 export interface Contexts {
-  /** The one that counts if none is named; null: none. */
+  /** The context to use if none is named; null: none. */
   readonly current: string | null;
   readonly contexts: Readonly<Record<string, Context>>;
 }
@@ -168,7 +168,9 @@ export function readContexts(): Contexts {
   }
 }
 
-/** Only its owner can read the file, because it may have tokens. A crash leaves the old one or the new one. */
+/**
+ * Saves the contexts. Only the owner can read the file, because it may have tokens. A crash leaves the old file or the new one.
+ */
 export function writeContexts(contexts: Contexts): void {
   const file = contextsFile();
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });

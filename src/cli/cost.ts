@@ -7,11 +7,11 @@ export interface Load {
   /** Clients that follow the log over WebSockets, spread over the nodes. */
   readonly readers: number;
   readonly nodes: number;
-  /** Between two nodes, ms. */
+  /** The round trip between two nodes, ms. */
   readonly roundTripMs: number;
 }
 
-/** An entry and its two index rows: of the log, and of the producer. */
+/** The rows of an entry: its own, one in the index of logs, and one in the index of producers. */
 export const rowsOfEntry = 3;
 
 /** How long an object works on a request, apart from the calls that it waits for, s. */
@@ -32,14 +32,14 @@ export function workOf(load: Load): Work {
   };
 }
 
-/** Requests, rows beside those of entries, and rounds of calls of the leader: all in a second. */
+/** The work of one second: requests, rows that are not entries, and rounds of the leader's calls. */
 interface Rates {
   readonly requests: number;
   readonly rows: number;
   readonly calls: number;
 }
 
-/** Each append wakes the cluster. Each node writes a mark when it sleeps again. */
+/** The rates if each append wakes the cluster. Each node writes a mark when it falls asleep again. */
 function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
   const followers = nodes - 1;
   // A majority has the entry first. Readers there hear of the commit before the others have answered.
@@ -48,7 +48,9 @@ function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
   return { requests, rows: appendsPerS * nodes, calls: 2 * appendsPerS };
 }
 
-/** Alarms ring for heartbeats and elections, mostly in vain. Each is set again, which is a row. */
+/**
+ * The rates of an awake cluster. Alarms ring for heartbeats and elections, mostly with nothing to do. Setting one writes a row.
+ */
 function awake({ appendsPerS, nodes, readers }: Load): Rates {
   const followers = nodes - 1;
   if (followers === 0) return { requests: appendsPerS + 1, rows: 1, calls: 0 };
@@ -64,11 +66,11 @@ function awake({ appendsPerS, nodes, readers }: Load): Rates {
 /** The followers that have readers. */
 const readersAtFollowers = (nodes: number, readers: number): number => Math.min(nodes - 1, readers);
 
-/** What a cluster does in some time that Cloudflare bills. */
+/** The work of a cluster that Cloudflare bills. */
 export interface Work {
-  /** To objects, with alarms that rang; 20 WebSocket messages count as one. */
+  /** Requests to objects, and alarms that rang. 20 WebSocket messages count as one. */
   readonly requests: number;
-  /** With index rows, and each alarm that was set. */
+  /** Rows written, with index rows and each alarm that was set. */
   readonly rows: number;
   /** Seconds in which an object works, summed over all objects. */
   readonly activeS: number;
@@ -77,7 +79,7 @@ export interface Work {
 /** A price beyond what the plan includes each month. */
 interface Price {
   readonly included: number;
-  /** $ for one. */
+  /** The price of one unit, $. */
   readonly each: number;
 }
 
@@ -93,7 +95,7 @@ export const prices = {
   workerRequests: { included: 10 * million, each: 0.3 / million },
 } as const satisfies Record<string, number | Price>;
 
-/** What is to pay for an amount in a month, $. */
+/** The price of an amount in a month, $. */
 export const priceOf = ({ included, each }: Price, amount: number): number =>
   Math.max(0, amount - included) * each;
 

@@ -26,7 +26,7 @@ export class Failure extends Error {
   }
 }
 
-/** What to do about a problem, where its own text speaks to programs. */
+/** Advice for the problems whose own text is written for programs. */
 const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   unreachable: "Check the address, or start a cluster on this machine with `timberline dev`.",
   unauthorized: "Set TIMBERLINE_TOKEN, or keep a token with `timberline context add`.",
@@ -56,7 +56,7 @@ const refusals: readonly Problem["kind"][] = [
   "stale-configuration",
 ];
 
-/** How the API names a value that it refuses: the name of something in a path, or the id of a subscription. */
+/** How a problem's text begins if the API refuses a name in a path, or the id of a subscription. */
 const wrongName = /^(?:path "(\w+)"|id): /;
 
 /** An error in one or two sentences. */
@@ -83,7 +83,7 @@ export function exitCodeOf(error: unknown): number {
   return isRefused ? exitCodes.refused : exitCodes.failed;
 }
 
-/** The error of `fetch` says only that it failed; the reason is in its cause. */
+/** The message of an error and of its causes. The error of `fetch` says only that it failed. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause instanceof Error ? `${error.message}: ${describeError(error.cause)}` : error.message;

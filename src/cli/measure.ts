@@ -3,9 +3,9 @@ import { setTimeout } from "node:timers/promises";
 /** How long requests took. */
 export interface Measured {
   readonly perSecond: number;
-  /** Half of them took no longer, ms. */
+  /** Half of the requests took at most this long, ms. */
   readonly medianMs: number;
-  /** 99 of 100 took no longer, ms. */
+  /** 99 of 100 requests took at most this long, ms. */
   readonly slowMs: number;
 }
 
@@ -34,7 +34,7 @@ export async function measure(
   return { perSecond: rounded(tookMs.length / seconds), medianMs: below(0.5), slowMs: below(0.99) };
 }
 
-/** To one decimal. */
+/** Rounds to one decimal. */
 const rounded = (value: number): number => Math.round(value * 10) / 10;
 
 /** Begins `action` at a steady rate, whether or not earlier ones have ended. Resolves with all their results. */

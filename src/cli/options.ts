@@ -13,7 +13,7 @@ export interface GlobalOptions {
   readonly json?: true;
 }
 
-/** Adds them to the program. They may stand before and after the name of a command. */
+/** Adds the global options. They may stand before and after the name of a command. */
 export function addGlobalOptions(program: Command): void {
   program
     .option("--url <URL>", "the address of the cluster (or TIMBERLINE_URL)", address)
@@ -22,7 +22,7 @@ export function addGlobalOptions(program: Command): void {
     .option("--json", "answer in JSON, for programs");
 }
 
-/** Refused here, because a wrong address looks like a cluster that does not answer. */
+/** Reads an address. A wrong one is refused here, because later it would look like a cluster that does not answer. */
 export function address(text: string): string {
   const url = URL.parse(text);
   if (url?.protocol === "http:" || url?.protocol === "https:") return text;
@@ -46,7 +46,9 @@ export function duration(text: string): number {
   throw new InvalidArgumentError("It is a number and its unit: 90s, 15m, 12h or 7d.");
 }
 
-/** Reads a time as the API does, as ms since the epoch. Shorter numbers are seconds, or a date without its hyphens. */
+/**
+ * Reads a time as the API does, as ms since the epoch. It refuses short numbers: they may be seconds, or a date without hyphens.
+ */
 export function instant(text: string): number {
   const ms = /^\d{1,12}$/.test(text) ? null : instantOf(text);
   if (ms !== null) return ms;
@@ -55,7 +57,7 @@ export function instant(text: string): number {
   );
 }
 
-/** Reads a name. A variable of the shell that is not set gives an empty one. */
+/** Reads a text that must not be empty. A shell variable that is not set gives an empty one. */
 export function name(text: string): string {
   if (text !== "") return text;
   throw new InvalidArgumentError("It is empty.");
@@ -72,8 +74,8 @@ export function position(text: string): Position {
 }
 
 /**
- * A secret from the standard input if that is asked for, otherwise from the environment. Never from an argument, which other
- * users of the machine can see, and which stays in the shell's history.
+ * Reads a secret from the standard input if that is asked for, or else from the environment. An argument would be visible to
+ * other users of the machine, and would stay in the shell's history.
  */
 export async function secretFrom(
   variable: string | undefined,

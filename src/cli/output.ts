@@ -22,8 +22,8 @@ export async function write(chunk: string | Uint8Array): Promise<void> {
 }
 
 /**
- * Ends the program when nobody reads its output any more, also if it has nothing to write. Node would notice that only when it
- * writes, but GNU `tail` watches its output. Where there is none, the next record ends the program.
+ * Ends the program when nobody reads its output any more, even if it has nothing to write. Node notices that only when it writes,
+ * but GNU `tail` watches its output. Without GNU `tail`, the next record ends the program.
  */
 export function endWithReader(): void {
   if (!fstatSync(process.stdout.fd).isFIFO()) return;
@@ -36,8 +36,8 @@ export function endWithReader(): void {
 }
 
 /**
- * Answers with a value: with `--json` as a line of JSON, or one for each value of a list; otherwise as `text` says it. Others may
- * have written what is in the value, so `text` gets it with all its texts `visible`.
+ * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list. Otherwise `text`
+ * formats it. Strangers may have written the strings in the value, so `text` gets them made `visible`.
  */
 export async function answer<T>(command: Command, value: T, text: (value: T) => string): Promise<void> {
   const lines = isJson(command)
@@ -56,7 +56,7 @@ export function isJson(command: Command): boolean {
 
 type Style = Parameters<typeof styleText>[0];
 
-/** In colour on a terminal, unless NO_COLOR is set. */
+/** A text in colour, if the output is a terminal and NO_COLOR is not set. */
 export function styled(style: Style, text: string): string {
   return styleText(style, text, { stream: process.stdout });
 }
@@ -86,13 +86,16 @@ export function pairs(entries: Readonly<Record<string, string | number>>): strin
     .join("\n");
 }
 
-/** Calls `handler` at the first SIGINT and the first SIGTERM, in place of ending the program. Returns a function that undoes this. */
+/**
+ * Calls `handler` at the first SIGINT and at the first SIGTERM, in place of ending the program. Returns a function that undoes
+ * this.
+ */
 export function onInterrupt(handler: () => void): () => void {
   process.once("SIGINT", handler).once("SIGTERM", handler);
   return () => process.off("SIGINT", handler).off("SIGTERM", handler);
 }
 
-/** Runs what the same command can go on with later. Says so if Ctrl-C ends the program meanwhile. */
+/** Runs work that the same command can continue later. If Ctrl-C ends the program meanwhile, it tells the user so. */
 export async function resumable<T>(body: () => Promise<T>): Promise<T> {
   const leave = (): void => {
     // The terminal is still in the line of the progress.
@@ -130,7 +133,7 @@ export async function confirm(warning: string, { yes }: Sure): Promise<void> {
   if (!/^y(es)?$/i.test(said)) throw new Failure("Nothing was done.");
 }
 
-/** Asks for the name of what will be destroyed, unless it is `given`. Throws `Failure` if that is another one. */
+/** Asks for the name of the cluster, unless it is `given`. Throws `Failure` if the name is wrong. */
 export async function confirmByName(name: string, given: string | undefined): Promise<void> {
   if (given === undefined && !process.stdin.isTTY)
     throw new Failure(`Nothing was done. Add --confirm ${name} if you want that.`, exitCodes.wrongUsage);
@@ -156,7 +159,7 @@ export const regionHelp = `\nRegions:\n${Object.entries(places)
   .map(([region, place]) => `  ${region.padEnd(8)} ${place}${noteOn(region)}`)
   .join("\n")}`;
 
-/** Reads regions, one an argument. */
+/** Reads regions, one from each argument. */
 export function regions(text: string, others: readonly Region[] = []): readonly Region[] {
   if (Object.hasOwn(places, text)) return [...others, text as Region];
   throw new InvalidArgumentError(`The regions are ${Object.keys(places).join(", ")}.`);

@@ -58,7 +58,7 @@ export function makeProgram(): Command {
   return program;
 }
 
-/** An empty argument is mostly a variable of the shell that is not set. */
+/** Refuses an empty argument. It usually comes from a shell variable that is not set. */
 function assertNamed(command: Command): void {
   const empty = command.registeredArguments.find(({ required }, at) => required && command.args[at] === "");
   if (empty !== undefined) command.error(`error: the argument <${empty.name()}> is empty.`);
@@ -117,7 +117,7 @@ const examples: Readonly<Record<string, string>> = {
   completion: "completion bash",
 };
 
-/** Adds them to the help. `path`: the names of the groups that a command belongs to. */
+/** Adds the examples to the help. `path` has the names of the parent commands. */
 function addExamples(parent: Command, path = ""): void {
   for (const command of parent.commands) {
     const name = path + command.name();
@@ -127,7 +127,7 @@ function addExamples(parent: Command, path = ""): void {
   }
 }
 
-/** `timberline completion`: writes what a shell needs to complete commands and options. Comes last: it knows those before. */
+/** `timberline completion`: writes what a shell needs to complete commands. It knows only the commands that were added before. */
 function completionCommand(program: Command): void {
   tab(program, { completionCommandName: "completion" });
 }

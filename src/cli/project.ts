@@ -53,8 +53,9 @@ interface Installed {
 }
 
 /**
- * A link to the folder would not do: the package would then use the dependencies of that folder, and a Worker with two copies of
- * Hono does not type-check where it mounts the API. Nothing is built, because programs may use the present build.
+ * Packs this package into the project's directory, for a package that did not come from a registry. A link to its folder would
+ * use that folder's dependencies, and a Worker with two copies of Hono does not type-check. Nothing is built, because programs
+ * may be using the current build.
  */
 function pack(directory: string): void {
   const env = { ...process.env, npm_config_pack_destination: resolve(directory) };
@@ -68,7 +69,7 @@ function isFromRegistry(): boolean {
   return !resolved.startsWith("file:");
 }
 
-/** Empty if another program than npm has installed the packages. */
+/** The packages that npm has installed; empty if another program installed them. */
 function installed(modules: string): Installed["packages"] {
   try {
     return (JSON.parse(readFileSync(join(modules, ".package-lock.json"), "utf8")) as Installed).packages;

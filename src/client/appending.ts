@@ -47,11 +47,11 @@ export function apiTerms(terms: AppendTerms): Query {
 export interface Appended {
   /** The first record's sequence number. */
   readonly start: number;
-  /** One after the last record's. */
+  /** One after the last record's sequence number. */
   readonly end: number;
   /** The log's next sequence number right after this append. */
   readonly tail: number;
-  /** Its place in the cluster's log of all changes. Another client that reads with this `min_index` sees the records. */
+  /** The append's place among all changes of the cluster. Another client that reads with this `min_index` sees the records. */
   readonly index: number;
   /** The term of the leader that stored it. */
   readonly term: number;
@@ -69,8 +69,8 @@ interface Sending extends AppendTerms, Pick<Call, "history" | "signal"> {
 }
 
 /**
- * Appends a batch as a whole, exactly once. Each record is a JSON text. Creates the log if there never was one of this name.
- * A deleted log stays deleted: this may be a retry of an append that it had.
+ * Appends a batch as a whole, exactly once. Each record is a JSON text. Creates the log if this name never had one. A deleted log
+ * stays deleted, because this may be the retry of an append to it.
  */
 export async function appendBatch(
   connection: Connection,
@@ -87,7 +87,7 @@ export async function appendBatch(
     // The log was created meanwhile, maybe by another first append. No attempt was stored, so a new one may be.
     if (isProblem(error, "overtaken")) return send();
     const isMissing = isProblem(error, "log-not-found") && error.problem.deleted !== true;
-    // The log of a producer that has stored batches was lost with them.
+    // If the producer has stored batches, they were lost with the log. A new log would hide that.
     if (!isMissing || producer.seq > 0 || connection.options.createsLogs === false) throw error;
     await create(connection, logPath(log), error, options.signal);
     options.onCreated?.();
@@ -142,7 +142,7 @@ async function sendBatch(
   return appended;
 }
 
-/** A batch's place among those of its producer, by which a log recognizes a retry. */
+/** A batch's number among its producer's batches. A log recognizes a retry by it. */
 export interface ProducerBatch {
   readonly id: string;
   readonly epoch: number;
@@ -150,8 +150,8 @@ export interface ProducerBatch {
 }
 
 /**
- * Makes single appends to one log happen exactly once: each has a producer for itself while it is under way, and leaves
- * it to the next one. So there are as many producers as there were appends at the same time.
+ * The producers that make single appends to one log happen exactly once. An append has a producer for itself while it is under
+ * way, and then leaves it to the next append. So the pool grows to the highest number of appends at the same time.
  */
 export class ProducerPool {
   /** The producers without an append under way, each with the number of its next batch. */
@@ -170,14 +170,14 @@ export class ProducerPool {
         this.#free = [];
         return this.run(append);
       }
-      // Another batch with the number of one that is stored would be taken for it.
+      // If this batch may be stored, the log would take the next batch with its number for a retry.
       if (!history.isUncertain) this.#free.push({ id, seq });
       throw error;
     }
   }
 }
 
-/** 96 random bits in hexadecimal. Not `randomUUID`, which pages without https lack. */
+/** 96 random bits in hexadecimal. Pages without https have no `randomUUID`. */
 export function randomId(): string {
   return Array.from(crypto.getRandomValues(new Uint32Array(3)), (word) =>
     word.toString(16).padStart(8, "0"),

@@ -3,11 +3,23 @@ import { type Appended, type AppendTerms, type ProducerBatch, randomId } from ".
 
 /** How a producer gathers records into batches. */
 export interface Gathering {
-  /** How long a record waits for others that go with it, ms; without it 5. */
+  /**
+   * How long a record waits for others to share its batch, ms. A longer wait gives fewer batches, which cost less, but delays
+   * each record. Choose the delay that your readers can accept.
+   * @default 5
+   */
   readonly lingerMs?: number;
-  /** Bytes of a batch's JSON, at most; without it 262,144. A record that has more goes alone. */
+  /**
+   * The most bytes of a batch's JSON, up to 1,048,576. A larger record goes alone. Readers get whole batches, so lower it for
+   * readers on slow connections.
+   * @default 262_144
+   */
   readonly batchBytes?: number;
-  /** Records of a batch, at most; without it 1,000. */
+  /**
+   * The most records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record takes no other record with it,
+   * but costs a write of its own.
+   * @default 1_000
+   */
   readonly batchRecords?: number;
 }
 
@@ -15,15 +27,15 @@ export interface Gathering {
 const bytesMax = 1_048_576;
 const recordsMax = 1_000;
 
-/** What a record takes in memory beside its text, bytes, roughly. */
+/** The memory that a record takes beside its text, roughly, bytes. */
 const recordCost = 200;
-/** When this much memory is taken, `isFull`, bytes. It has room for more than a session has under way. */
+/** The memory at which the backlog is full, bytes. It is more than a session has under way. */
 const memoryMax = 6_000_000;
 
 const notAscii = /[^\0-\x7f]/;
 const utf8 = new TextEncoder();
 
-/** The batches of a producer that have no outcome yet, in their order. The last takes records until it is sent. */
+/** The batches of a producer that have no outcome yet, in their order. The last batch takes records until it is sent. */
 export class Backlog {
   readonly batches: Batch[] = [];
   #memory = 0;
@@ -75,7 +87,7 @@ export class Backlog {
     this.#shift()?.pass(appended);
   }
 
-  /** The first batch has no place that is known. */
+  /** The first batch has failed, or its place is not known. */
   fail(error: unknown): void {
     this.#shift()?.fail(error);
   }
@@ -119,11 +131,11 @@ export interface Place {
 
 /** Records of a producer that are appended together. */
 export class Batch {
-  /** Of its records' JSON together. */
+  /** The size of its records' JSON. */
   bytes = 0;
-  /** It is full, or has waited long enough. */
+  /** The batch is full, or has waited long enough. */
   isReady = false;
-  /** An attempt to append it got no answer: it may be stored. */
+  /** An attempt got no answer, so the batch may be stored. */
   isUncertain = false;
   /** The log is closed together with this batch. */
   closesLog = false;
@@ -169,13 +181,13 @@ export class Batch {
     this.#resolve(appended);
   }
 
-  /** The records have no place that is known. Nobody needs to wait for them. */
+  /** Rejects the places of all records. Nobody needs to handle these rejections. */
   fail(error: unknown): void {
     for (const place of this.#places) place.catch(() => {});
     this.#reject(error);
   }
 
-  /** Waits until its outcome is known, or known to stay unknown. */
+  /** Waits until the batch has passed or failed. */
   async settled(): Promise<void> {
     await this.#stored.catch(() => {});
   }
@@ -183,17 +195,28 @@ export class Batch {
 
 /** Which producer appends, and on which conditions. */
 export interface Identity extends Pick<AppendTerms, "fencingToken"> {
-  /** A new producer of a name ends the one before it, in this log. At most 255 visible ASCII characters, without a comma. */
+  /**
+   * The producer's name: at most 255 visible ASCII characters, without a comma. A new producer ends the earlier one of the same
+   * name in this log. Give one if a program that was thought dead must not write any more.
+   * @default a random name
+   */
   readonly name?: string | undefined;
-  /** Counts the producers of this name, so it must be higher than that of the one before. Without it the clock does this. */
+  /**
+   * Counts the producers of this name: it must be higher than the epoch of the one before. Give one if you count your runs, or
+   * don't trust the clocks.
+   * @default Date.now()
+   */
   readonly epoch?: number | undefined;
-  /** Begin only if this is the log's next sequence number; otherwise the problem `sequence-mismatch` has the actual one. */
+  /**
+   * Begin only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the actual one.
+   * @default no condition
+   */
   readonly expectedSeq?: number | undefined;
 }
 
 /**
- * Epochs that the log sees for each of `Identity`: two producers that begin at the same time hardly choose the same one, and
- * each has some to go on with.
+ * The log sees 1,000 epochs for each epoch of `Identity`. So two producers that start together rarely collide, and each can still
+ * raise its epoch.
  */
 const epochsEach = 1_000;
 
@@ -232,15 +255,15 @@ export class Numbering {
     this.#hasStored = true;
   }
 
-  /** All batches get numbers of the epoch after this one. */
+  /** Numbers all batches again, in the epoch after `epoch`. */
   renew(epoch = this.#epoch): void {
     this.#epoch = epoch + 1;
     this.#seq = 0;
   }
 
   /**
-   * Whether a higher epoch that the log knows belongs to a producer before this one. Then a clock was wrong: not even a producer
-   * that begins now would have it.
+   * Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead. That is so if even a producer that
+   * begins now would get a lower epoch.
    */
   isOfPredecessor(epoch: number): boolean {
     const newest = (Date.now() + 1) * epochsEach;

@@ -4,13 +4,14 @@ import type { Signalled } from "./options.ts";
 
 /** New nodes and members to remove. Both together replace members in one step. */
 export interface MembersChange {
-  /** Where the new nodes live. */
+  /** Where the new nodes live. @default [] */
   readonly add?: readonly { readonly region: Region }[];
-  /** Numbers of members. */
+  /** The numbers of the members to remove. @default [] */
   readonly remove?: readonly number[];
   /**
-   * Only if this is `configuration.index` of the status; otherwise the problem `stale-configuration` has the one in force.
-   * With it, the change is sent again if an answer is lost.
+   * Change only if this is the status's `configuration.index`. Otherwise the problem `stale-configuration` has the current one.
+   * Give it if you can: only then is the change sent again after a lost answer.
+   * @default no condition
    */
   readonly expectedIndex?: number;
 }
@@ -25,7 +26,7 @@ export interface MembersChanged {
 
 /** Which member leads, in which term. */
 export interface Leadership {
-  /** Its number. */
+  /** The leader's number. */
   readonly leader: number;
   /** Counts the elections of the cluster. */
   readonly term: number;
@@ -39,13 +40,15 @@ export interface Recovered {
   readonly lastIndex: number;
 }
 
-/** The nodes of one cluster. Every method throws `TimberlineError`, and a change `OutcomeUnknownError` if it may have happened. */
+/**
+ * The nodes of one cluster. Every method throws `TimberlineError`. A change that may have happened throws `OutcomeUnknownError`.
+ */
 export class Cluster {
   readonly name: string;
   readonly #connection: Connection;
   readonly #path: string;
 
-  /** `connection` is one to `main`, below which all clusters are. */
+  /** `connection` leads to `main`, because the paths of all clusters are below it. */
   constructor(name: string, connection: Connection) {
     this.name = name;
     this.#connection = connection;
@@ -54,7 +57,9 @@ export class Cluster {
 
   /**
    * Creates the cluster, unless it exists.
-   * @param options `regions`: where its 1, 3, 5 or 7 nodes live; without it where those of `main` began
+   * @param options `regions`: where its 1, 3, 5 or 7 nodes live; by default the first regions of `main`. Three nodes survive the
+   * loss of one, and five the loss of two.
+   * @example await client.cluster("eu").create({ regions: ["weur", "eeur", "enam"] });
    */
   create({
     regions,
@@ -67,31 +72,42 @@ export class Cluster {
   /**
    * Deletes the cluster with all its logs. It can be taken back until `erasedAt`. Its name is not used again.
    * @param options `confirm`: the name of the cluster, again
+   * @example await client.cluster("eu").delete({ confirm: "eu" });
    */
   delete({ confirm, ...options }: Signalled & { readonly confirm: string }): Promise<ClusterDescription> {
     const call = { method: "DELETE", path: this.#path, isRepeatable: true };
     return ask(this.#connection, { ...call, query: { confirm }, ...options });
   }
 
-  /** Takes the cluster back after it was deleted, with all that it had. */
+  /**
+   * Takes the cluster back after it was deleted, with all that it had.
+   * @example await client.cluster("eu").undelete();
+   */
   undelete(options: Signalled = {}): Promise<ClusterDescription> {
     return this.#post("undelete", {}, { ...options, isRepeatable: true });
   }
 
   /**
-   * How its members are. It wakes none that sleeps.
-   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; without it 10,000
+   * The state of the cluster and of each member. It does not wake the cluster.
+   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000
+   * @example const { leader, members } = await cluster.status();
    */
   status({ timeoutMs, signal }: Signalled & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
     return ask(this.#connection, { path: this.#path, query: { timeout_ms: timeoutMs }, signal });
   }
 
-  /** Its state and work in numbers, in the text format of Prometheus. It wakes no member that sleeps. */
+  /**
+   * The cluster's metrics, in the text format of Prometheus. It does not wake the cluster.
+   * @example console.log(await cluster.metrics());
+   */
   metrics({ signal }: Signalled = {}): Promise<string> {
     return this.#connection.request({ path: `${this.#path}/metrics`, signal }, ({ text }) => text);
   }
 
-  /** The tenants that have stored limits or subscriptions, and the busiest ones of each node, by prefix. */
+  /**
+   * The tenants that have stored limits or subscriptions, and the busiest ones of each node, by prefix.
+   * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
+   */
   tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
     return listed(this.#connection, "tenants", {
       path: `${this.#path}/tenants`,
@@ -100,18 +116,17 @@ export class Cluster {
     });
   }
 
-  /** What the logs with a prefix hold, and their stored limits. A tenant may ask this of itself. */
+  /**
+   * What the logs with a prefix hold, and their stored limits. A tenant may ask about itself.
+   * @example const { bytes, limits } = await cluster.tenant("acme/");
+   */
   tenant(prefix: string, { signal }: Signalled = {}): Promise<Tenant> {
     return ask(this.#connection, { path: `${this.#path}/tenants/${encodeURIComponent(prefix)}`, signal });
   }
 
   /**
    * Replaces the stored limits of all tokens whose prefixes begin with `prefix`. `{}` lifts them.
-   *
-   * @example
-   * ```ts
-   * await client.cluster().limit("acme/", { bytes: 1e9, appendsPerSecond: 100 });
-   * ```
+   * @example await cluster.limit("acme/", { bytes: 1e9, appendsPerSecond: 100 });
    */
   limit(prefix: string, limits: Partial<Limits>, { signal }: Signalled = {}): Promise<Limits> {
     const path = `${this.#path}/tenants/${encodeURIComponent(prefix)}/limits`;
@@ -126,7 +141,7 @@ export class Cluster {
 
   /**
    * Adds, removes or replaces members while the cluster serves. New members first receive the log.
-   * @param change which members
+   * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
   changeMembers(
     { add, remove, expectedIndex }: MembersChange,
@@ -136,16 +151,20 @@ export class Cluster {
     return this.#post("members", json, { ...options, isRepeatable: expectedIndex !== undefined });
   }
 
-  /** Makes a member the leader. Nothing is lost; appends wait for a moment. */
+  /**
+   * Makes a member the leader. Nothing is lost; appends wait for a moment.
+   * @example await cluster.transfer(2);
+   */
   transfer(node: number, options: Signalled = {}): Promise<Leadership> {
     return this.#post("leader", { node }, { ...options, isRepeatable: true });
   }
 
   /**
-   * Makes the only survivor of a lost majority continue alone. **Loses all records that it does not have.** `lost` names
-   * all other members, which stop for good if they come back: read "When a majority is lost" in docs/guides/incidents.md first.
+   * Makes the only survivor of a lost majority continue alone. **This loses all records that the survivor does not have.** The
+   * other members stop permanently if they come back. Read "When a majority is lost" in docs/guides/incidents.md first.
    * @param survivor the member's number
-   * @param options the other members, and `acceptDataLoss: true`
+   * @param options `lost`: all other members; and `acceptDataLoss: true`
+   * @example await cluster.recover(1, { lost: [2, 3], acceptDataLoss: true });
    */
   recover(
     survivor: number,
@@ -183,17 +202,20 @@ export interface Limits {
 export interface Tenant {
   /** Empty: the tokens for all logs. */
   readonly prefix: string;
-  /** The stored limits of exactly this prefix. The limits of a shorter prefix, and those in a token, hold too. */
+  /** The stored limits of exactly this prefix. The limits of a shorter prefix and the limits in a token hold too. */
   readonly limits: Limits;
   /** Logs whose names begin with the prefix. */
   readonly logs: number;
   /** What these logs hold, as `limits.bytes` counts it. */
   readonly bytes: number;
-  /** False: it has more logs than were counted. */
+  /** False: the tenant has more logs than were counted. */
   readonly complete: boolean;
-  /** Null: not known now. */
+  /** The number of its subscriptions; null: not known now. */
   readonly subscriptions: number | null;
-  /** Of all nodes together. Null if it is not among the 20 busiest tenants of any node, or if the token is not for all logs. */
+  /**
+   * The tenant's activity on all nodes. Null if it is not among the 20 busiest tenants of any node, or if the token is not for
+   * all logs.
+   */
   readonly activity: {
     /** The estimated processor time of its work since the nodes last started. */
     readonly workMs: number;

@@ -7,7 +7,7 @@ export interface LogRecord<Json = unknown> {
   readonly seq: number;
   /** The leader's clock when it was appended, ms since the epoch; never decreases within a log. */
   readonly timestamp: number;
-  /** As they were appended; `{}` if there were none. */
+  /** The headers as they were appended; `{}` if there were none. */
   readonly headers: Readonly<Record<string, string>>;
   /** The value; `undefined` if the record is a text or bytes. */
   readonly json: Json;
@@ -18,7 +18,7 @@ export interface LogRecord<Json = unknown> {
 }
 
 interface WithHeaders {
-  /** Up to 64 texts, which come back with the record. */
+  /** Up to 64 texts, which come back with the record. @default {} */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -68,7 +68,7 @@ export class Codec<In, Out> {
     return encoded(record as Partial<LogRecord>);
   }
 
-  /** Records that were read. Throws the problem `invalid-value`. */
+  /** Decodes records that were read. Throws the problem `invalid-value`. */
   async decode(records: readonly WireRecord[]): Promise<readonly LogRecord<Out>[]> {
     const schema = this.#schema;
     if (schema === undefined) return records.map((record) => decoded(record, record.json as Out));
@@ -101,8 +101,8 @@ async function* decodedPage<Out>(
 }
 
 /**
- * Other members are left out, so a record that was read can be appended again. Throws a `TypeError` where the API would refuse
- * the record in its own names.
+ * The JSON text of a record. Other fields are left out, so a record that was read can be appended again. Throws a `TypeError`
+ * here, because the API's refusal would use other field names.
  */
 function encoded({ json, data, bytes, headers }: Partial<LogRecord>): string {
   if ([json, data, bytes].filter((form) => form !== undefined).length !== 1)
@@ -130,7 +130,7 @@ function checked<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null):
   throw new TimberlineError({ kind: "invalid-value", status: 0, detail, seq, issues });
 }
 
-/** Characters that one call may take as arguments in all runtimes. */
+/** The most characters that one call may take as arguments in all runtimes. */
 const pieceLength = 8_192;
 
 /** Base64 (RFC 4648 §4). */

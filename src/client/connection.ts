@@ -13,40 +13,43 @@ import { backoffMs, pause, within } from "./pause.ts";
 
 /** How long an attempt waits for an answer to begin, ms: longer than the server tries to find a leader. */
 const attemptMs = 15_000;
-/** The slowest upload, bytes a ms. The server has the same patience with the largest body that it takes from a client. */
+/** The slowest upload, bytes per ms. The server allows the same pace for its largest body. */
 const uploadPace = 32;
 const retryForMs = 60_000;
 
-/** Next.js keeps the answer to every `GET` otherwise. Workers with an old compatibility date refuse the member, and lack the property. */
+/**
+ * Keeps Next.js from caching each `GET`. Workers with an old compatibility date refuse the option `cache`, and their requests
+ * lack the property.
+ */
 const freshAnswers: RequestInit = "cache" in Request.prototype ? { cache: "no-store" } : {};
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
 /** The attempts of a write so far. */
 export interface History {
-  /** One of them got no answer: the write may have happened. */
+  /** An attempt got no answer, so the write may have happened. */
   isUncertain: boolean;
 }
 
 /** A request. */
 export interface Call {
-  /** `GET` without it. */
+  /** The default is `GET`. */
   readonly method?: string;
-  /** Below the cluster: `logs/orders`. */
+  /** The path below the cluster, such as `logs/orders`. */
   readonly path: string;
   readonly query?: Query;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array<ArrayBuffer>;
   readonly signal?: AbortSignal | undefined;
-  /** Whether it has the same effect twice as once, so that it can be sent again after a lost answer. */
+  /** Whether the request has the same effect twice as once. Then it can be sent again after a lost answer. */
   readonly isRepeatable?: boolean;
-  /** Of a write: what earlier attempts leave open. It is kept up to date. */
+  /** What earlier attempts of a write leave open. The connection keeps it up to date. */
   readonly history?: History | undefined;
   /** How long the server may wait before it answers, ms. */
   readonly waitMs?: number;
 }
 
-/** Sends requests to one cluster, again and again for as long as that is safe and makes sense. */
+/** Sends requests to one cluster, and repeats them as long as that is safe and may help. */
 export class Connection {
   readonly options: TimberlineOptions;
   readonly #root: string;
@@ -133,7 +136,6 @@ export class Connection {
     return typeof token === "function" ? within(Promise.resolve(token(refused)), signal) : token;
   }
 
-  /** Sends a request again for as long as that is safe and makes sense. */
   async #insist<T>(call: Call, history: History, read: (answer: Answer) => T): Promise<T> {
     const { signal } = call;
     const isRead = (call.method ?? "GET") === "GET";
@@ -144,7 +146,7 @@ export class Connection {
       const request = this.requestOf(call, token);
       signal?.throwIfAborted();
       const { isUncertain } = history;
-      // Whatever happens until there is an answer: a write may have happened.
+      // Until an answer comes, assume that the write happened.
       history.isUncertain ||= !isRead;
       const result = await this.#attempt(call, request, attempt, read);
       if ("value" in result) return result.value;
@@ -161,7 +163,7 @@ export class Connection {
     }
   }
 
-  /** A token that the server refuses may be an old one: a function is asked for another, once. */
+  /** Whether to ask the token function for a new token. It is asked once, because the refused token may just be old. */
   #mayRefresh({ kind }: Problem, refused: string | undefined): boolean {
     return kind === "unauthorized" && typeof this.options.token === "function" && refused === undefined;
   }
@@ -217,10 +219,10 @@ export async function ask<T>(connection: Connection, { json, headers, ...call }:
   ) as T;
 }
 
-/** Items of one answer, at most. */
+/** The most items in one page of a list. */
 const limit = 1_000;
 
-/** All items of a list, which the API gives in pages. `name` is the member that holds them. */
+/** All items of a list that the API gives in pages. `name` is the field that holds them. */
 export async function* listed<Item>(
   connection: Connection,
   name: string,

@@ -6,19 +6,23 @@ import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
 import { type Duration, toMs } from "./options.ts";
 import { backoffMs, pause, within } from "./pause.ts";
 
-/** A shorter lease could be over before its answer comes, ms. */
+/** The shortest lease, ms. A shorter one could be over before its answer comes. */
 const leaseMsMin = 1_000;
 
 /** How a worker shares a consumer with others. */
 export interface ConsumeOptions {
   /**
-   * How long other workers wait after this one has died: a second or longer; without it `"30s"`. It is prolonged while this
-   * worker lives, however long a record takes.
+   * How long other workers wait after this one has died: a second or longer. The lease is prolonged while this worker lives,
+   * however long a record takes. That needs about three writes per lease, so choose minutes if records are rare.
+   * @default "30s"
    */
   readonly lease?: Duration;
-  /** `manual`: records are done only when you call `commit`. Without it, a record is done when the next one is asked for. */
+  /**
+   * With `manual`, records are done only when you call `commit`. Use it to work on several records at once.
+   * @default a record is done when the next one is asked for
+   */
   readonly commit?: "manual";
-  /** Ends the work: what was done is stored, and the loop throws the signal's reason. */
+  /** Ends the work: what was done is stored, and the loop throws the signal's reason. @default none */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -28,8 +32,8 @@ type Follow<Json> = (options: {
 }) => AsyncIterable<LogRecord<Json>>;
 
 /**
- * The records that a consumer still wants, for one `for await`. Of all workers with the same consumer one gets records, and
- * the others wait to take over.
+ * The records that a consumer has not done yet, for one `for await`. Only one worker of a consumer gets records, and the others
+ * wait to take over.
  */
 export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   readonly #consumer: Consumer;
@@ -61,8 +65,11 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 
   /**
-   * Stores that the record at hand and all before it are done. False: another worker has taken over, and gets the records
-   * that were not stored before.
+   * Stores that the current record and all before it are done. False: another worker has taken over, and gets the records after
+   * the last stored position.
+   * @example
+   * const records = log.consume("export", { commit: "manual" });
+   * for await (const { seq } of records) if (seq % 100 === 99) await records.commit();
    */
   async commit(): Promise<boolean> {
     return (await this.#lease?.commit()) ?? false;
@@ -77,7 +84,7 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 }
 
-/** What is done is stored this often, ms, or after so many records. */
+/** The position is stored every `saveMs`, or after `unsavedMax` records. */
 const saveMs = 1_000;
 const unsavedMax = 1_000;
 
@@ -88,8 +95,8 @@ const endMs = 5_000;
 const takenOver = new Error("Another worker has taken the lease.");
 
 /**
- * A worker's lease on a consumer, and how far its work is. Every write names the version that the last one made. So none
- * takes effect after a write of another worker, however late it arrives.
+ * A worker's lease on a consumer, and how far its work is. Each write names the version that the write before made. So no write
+ * takes effect after another worker's write, however late it arrives.
  */
 class Lease {
   /** Aborted when the work must stop: with the reason of the worker's own signal, with `takenOver`, or with a problem. */
@@ -101,11 +108,11 @@ class Lease {
   #timer: ReturnType<typeof setInterval> | undefined;
   #version = 0;
   /**
-   * When it is over unless it is prolonged, by a clock that goes on while the machine sleeps. The server counts from the
-   * arrival of the request, so there it is over later.
+   * When the lease ends unless it is prolonged, by a clock that goes on while the machine sleeps. The server counts from the
+   * arrival of the request, so the lease ends later there.
    */
   #until = 0;
-  /** One after the record at hand. */
+  /** One after the current record. */
   #next = 0;
   /** All records before this one are done. Not known until the lease is taken. */
   #position: number | undefined;
@@ -120,8 +127,8 @@ class Lease {
   }
 
   /**
-   * Waits until no other worker has it, and takes it. Returns the first record that is not done. Throws if there is no answer,
-   * unless the consumer has answered before, as `isKnown` says.
+   * Waits until no other worker has the lease, and takes it. Returns the first record that is not done. Throws if there is no
+   * answer, unless the consumer has answered before (`isKnown`).
    */
   async take(isKnown: boolean): Promise<number> {
     for (let mayWait = isKnown; ; mayWait = true) {
@@ -131,7 +138,7 @@ class Lease {
         this.#timer = setInterval(() => this.#keep(), Math.min(saveMs, this.#ms / 6));
         return position;
       } catch (error) {
-        // It may be taken all the same, and is then given back at the end.
+        // The lease may still have been taken. Then it is given back at the end.
         if (this.signal.aborted || !isRefusal(error)) this.#until = Date.now() + this.#ms;
         this.signal.throwIfAborted();
         const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
@@ -143,20 +150,22 @@ class Lease {
     }
   }
 
-  /** The worker gets this record. Waits until it is certain that the lease is in force. Throws why it is not. */
+  /** Gives this record to the worker, once the lease is certain to hold. Throws the reason if the lease has ended. */
   async hand(seq: number): Promise<void> {
     while (Date.now() >= this.#until) await within(this.#save(this.#ms), this.signal);
     this.signal.throwIfAborted();
     this.#next = seq + 1;
   }
 
-  /** The record at hand is done, and all before it. */
+  /** Notes that the current record and all before it are done. */
   done(): void {
     this.#position = advanced(this.#position ?? 0, this.#next, "the position of a consumer");
     if (this.#unsaved >= unsavedMax) void this.#save(this.#ms);
   }
 
-  /** As `done`, and waits until that is stored. False: another worker has taken over. Throws why else the work has ended. */
+  /**
+   * Calls `done`, and waits until that is stored. False: another worker has taken over. Throws if the work has ended otherwise.
+   */
   async commit(): Promise<boolean> {
     this.done();
     try {
@@ -187,7 +196,7 @@ class Lease {
     if (this.#unsaved > 0 || Date.now() > this.#until - (this.#ms * 2) / 3) void this.#save(this.#ms);
   }
 
-  /** Never rejects. `ms`: from now on the lease is in force for this long. */
+  /** Stores the position, and prolongs the lease to `ms` from now. Never rejects. */
   #save(ms: number): Promise<void> {
     this.#saving ??= this.#store(ms).finally(() => {
       this.#saving = null;

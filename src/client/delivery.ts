@@ -6,7 +6,7 @@ import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./er
 import { isUnfit, leavesOpen } from "./failure.ts";
 import { Socket, webSocketOf } from "./socket.ts";
 
-/** Where sessions can't begin, attempts to open one take at most this part of the time. */
+/** If no session can be opened, at most this share of the time goes into new attempts. */
 const shareForAttempts = 0.1;
 
 /** Where a log is. */
@@ -20,25 +20,25 @@ interface DeliveryOptions {
   readonly numbering: Numbering;
   readonly backlog: Backlog;
   readonly signal: AbortSignal;
-  /** Told when records are not stored, or may not be. */
+  /** Called when records are not stored, or may not be. */
   readonly failed: (error: unknown) => void;
 }
 
 /**
  * Appends the batches of a backlog in their order, each exactly once.
  *
- * A session has many under way. If anything goes wrong in it, it ends. Then the first batch goes alone, over HTTP, until its
- * outcome is known, and the next session sends all others again, under the same numbers.
+ * A session has many batches under way, and ends if anything goes wrong. Then the first batch goes alone, over HTTP, until its
+ * outcome is known. The next session sends all others again, under the same numbers.
  *
- * The log takes a producer's batches of one epoch without a gap. So if one is refused for good, none after it is stored, and
- * they get numbers of a new epoch. What the network still holds of the old one is refused then.
+ * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored, and the later batches
+ * get numbers of a new epoch. The log then refuses what the network still holds of the old epoch.
  */
 export class Delivery {
   readonly #options: DeliveryOptions;
   #isAtWork = false;
   #session: AppendSession | null = null;
   #sessionAfter = 0;
-  /** Why it has stopped for ever. */
+  /** The error that has ended the delivery. */
   #end: { readonly error: unknown } | null = null;
 
   constructor(options: DeliveryOptions) {
@@ -72,7 +72,7 @@ export class Delivery {
     this.#isAtWork = false;
   }
 
-  /** Over a session, until anything goes wrong in it. */
+  /** Appends over a session, until anything goes wrong in it. */
   async #appendMany(): Promise<void> {
     const { home, backlog, numbering, signal } = this.#options;
     const { connection, name: log } = home;
@@ -93,7 +93,7 @@ export class Delivery {
     signal.throwIfAborted();
   }
 
-  /** Over HTTP, again and again until the outcome is known. */
+  /** Appends the first batch over HTTP, until its outcome is known. */
   async #appendAlone(first: Batch): Promise<void> {
     const { home, numbering, signal } = this.#options;
     const records = [first.seal()];
@@ -119,7 +119,7 @@ export class Delivery {
   #refused(error: TimberlineError): void {
     const { backlog, numbering, failed } = this.#options;
     if (isProblem(error, "batch-trimmed")) {
-      // It was stored, only its place is not known any more.
+      // The batch was stored, but its place is no longer known.
       numbering.advance();
       backlog.fail(error);
       return;
@@ -164,7 +164,7 @@ type SessionAnswer =
   | (Appended & { readonly kind: "appended" })
   | { readonly kind: "error"; readonly problem: unknown };
 
-/** Bytes under way at once. More is not faster, and other clients of the cluster need room too. */
+/** The most bytes under way. More is not faster, and other clients of the cluster need room too. */
 const windowBytes = 2_097_152;
 
 /** Room for what a message has beside the records' bytes, characters. */
@@ -173,7 +173,7 @@ const envelopeLength = 4_096;
 /** How long a session may take to begin, ms: meanwhile nothing is appended. */
 const openingMs = 5_000;
 
-/** A session that does not answer for so long is over, ms. The server gives up sooner. */
+/** How long a session may leave a batch without an answer, ms. The server gives up sooner. */
 const patienceMs = 30_000;
 
 interface AppendSessionOptions {
@@ -190,14 +190,14 @@ interface AppendSessionOptions {
 class AppendSession {
   readonly #options: AppendSessionOptions;
   #welcome: Welcome | null = null;
-  /** So many batches are under way: the first ones of the backlog. */
+  /** The number of batches under way. They are the first ones of the backlog. */
   #sent = 0;
 
   constructor(options: AppendSessionOptions) {
     this.#options = options;
   }
 
-  /** False: no session could begin. At the end, each batch knows whether it may be stored without an answer. */
+  /** Runs the session to its end, and marks the batches that may be stored without an answer. False: it never began. */
   async run(): Promise<boolean> {
     const { socket, backlog, stored } = this.#options;
     const watch = this.#watch();
@@ -238,7 +238,7 @@ class AppendSession {
     const { requests_max, characters_max, message_characters_max } = this.#welcome;
     const bytes = backlog.batches.slice(0, this.#sent).reduce((sum, batch) => sum + batch.bytes, next.bytes);
     const isTooLong = next.bytes + envelopeLength > message_characters_max;
-    // No session takes it, so it must go alone.
+    // No session takes this batch, so it must go over HTTP.
     if (isTooLong && this.#sent === 0) socket.close();
     const hasRoom = this.#sent < requests_max && bytes <= Math.min(windowBytes, characters_max / 2);
     return !isTooLong && (hasRoom || this.#sent === 0) ? next : undefined;
@@ -252,7 +252,10 @@ class AppendSession {
     return `${head.slice(0, -1)},"records":[${batch.seal()}]}`;
   }
 
-  /** A batch that was there before it was first sent is of another producer. Over HTTP the server may have tried twice. */
+  /**
+   * Throws if the log had a batch before it was first sent: then another producer wrote it. Only a session can tell, because over
+   * HTTP the server may have tried twice.
+   */
   #assertOwn({ duplicate }: Appended): void {
     const { backlog, numbering } = this.#options;
     if (!duplicate || backlog.batches[0]?.isUncertain !== false) return;
@@ -272,7 +275,6 @@ class AppendSession {
   }
 }
 
-/** Whether this problem says that nothing happened. */
 function saysNothingHappened(body: unknown): boolean {
   const problem = problemIn(body, 0);
   return problem !== null && !leavesOpen(problem);

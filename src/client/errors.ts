@@ -16,8 +16,8 @@ export class TimberlineError extends Error {
 }
 
 /**
- * A write may have happened, or may still happen. `cause` is the last answer, or why there was none. The client has
- * already tried again for as long as that was safe.
+ * A write may have happened, or may still happen. `cause` is the last answer, or why there was none. The client has already tried
+ * again as long as that was safe.
  */
 export class OutcomeUnknownError extends TimberlineError {
   override readonly name = "OutcomeUnknownError";
@@ -29,12 +29,8 @@ export class OutcomeUnknownError extends TimberlineError {
 }
 
 /**
- * Whether an error is this problem, or one of these. TypeScript then knows its facts.
- *
- * @example
- * ```ts
- * if (isProblem(error, "sequence-mismatch")) console.log("the log goes on at", error.problem.tail);
- * ```
+ * Whether an error is one of these problems. TypeScript then knows its facts.
+ * @example if (isProblem(error, "sequence-mismatch")) console.log("the log goes on at", error.problem.tail);
  */
 export function isProblem<Kind extends Problem["kind"]>(
   error: unknown,
@@ -43,7 +39,7 @@ export function isProblem<Kind extends Problem["kind"]>(
   return error instanceof TimberlineError && kinds.some((kind) => kind === error.problem.kind);
 }
 
-/** Whether an error is the server's last word. That of a proxy may change, such as of a network that wants a login. */
+/** Whether the server itself refused. An error of a proxy, such as the login page of a hotel's network, may go away. */
 export function isRefusal(error: unknown): boolean {
   if (!(error instanceof TimberlineError) || error.problem.kind === "unexpected-answer") return false;
   const { status } = error.problem;
@@ -68,16 +64,16 @@ export function refusalIn(body: unknown, status: number): Problem | null {
 }
 
 interface Configured {
-  /** The one in force. */
+  /** The current configuration. */
   readonly configuration: ClusterConfiguration;
 }
 
 /** The facts that a problem has beside `status` and `detail`. */
 interface Facts {
-  /** `deleted`: there was one of this name. Only the answers to writes tell it. */
+  /** `deleted`: a log had this name before. Only the answers to writes tell it. */
   "log-not-found": { readonly deleted?: true };
   "account-limit": { readonly accountLimit: AccountLimit };
-  /** `accountLimit`: it cut the write off. An `OutcomeUnknownError` has this problem in its `cause`. */
+  /** `accountLimit`: the limit that cut the write off. An `OutcomeUnknownError` has this problem in its `cause`. */
   "outcome-unknown": { readonly accountLimit?: AccountLimit };
   "sequence-mismatch": {
     readonly expectedSeq: number;
@@ -108,7 +104,7 @@ interface Facts {
   "recovery-members-differ": Configured;
   "cluster-exists": { readonly regions: readonly string[] };
   "cluster-size": { readonly membersMax: number };
-  /** `holder` is the worker that has the wake. */
+  /** `currentHolder` is the worker that has the wake. */
   "already-claimed": { readonly currentHolder: string | null; readonly generation: number };
   /** `seq` is the place of the record that was read; null: the value was to be appended. */
   "invalid-value": { readonly seq: number | null; readonly issues: readonly StandardSchemaV1.Issue[] };
@@ -118,7 +114,7 @@ interface Facts {
 export type OwnProblemName =
   /** No answer came. For a write that may have happened, the error is an `OutcomeUnknownError` instead. */
   | "unreachable"
-  /** An answer that is not of the API, for example of a proxy. */
+  /** The answer does not come from the API, but for example from a proxy. */
   | "unexpected-answer"
   /** A value does not fit the log's schema. */
   | "invalid-value"
@@ -129,7 +125,7 @@ type Kebab<Name> = Name extends `${infer First}_${infer Rest}`
   ? `${Lowercase<First>}-${Kebab<Rest>}`
   : Lowercase<Name & string>;
 
-/** Refusals of subscriptions, which have names of the Durable Streams protocol. */
+/** The refusals of subscriptions. Their names come from the Durable Streams protocol. */
 type SubscriptionProblemName =
   | Kebab<Exclude<RefusalCode, "FENCED" | "INVALID_REQUEST">>
   /** The protocol's `FENCED`: the wake is over, or another worker has it. */
@@ -155,14 +151,14 @@ export type ProblemKind = Problem["kind"];
 
 type Camel<Name> = Name extends `${infer First}_${infer Rest}` ? `${First}${Capitalize<Camel<Rest>>}` : Name;
 
-/** A value of the API with its member names as in JavaScript: `fencing_token` is `fencingToken`. */
+/** A value of the API with its field names as in JavaScript: `fencing_token` is `fencingToken`. */
 export type CamelCased<T> = T extends readonly (infer Item)[]
   ? readonly CamelCased<Item>[]
   : T extends object
     ? { readonly [Name in keyof T as Camel<Name>]: CamelCased<T[Name]> }
     : T;
 
-/** Renames the members. Not for records, whose names belong to the user. */
+/** Renames the fields of a value. Don't use it for records, whose names belong to the user. */
 export function camelCased<T>(value: T): CamelCased<T> {
   if (Array.isArray(value)) return value.map(camelCased) as CamelCased<T>;
   if (typeof value !== "object" || value === null) return value as CamelCased<T>;

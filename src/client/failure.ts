@@ -1,17 +1,17 @@
 import { type Problem, problemIn, refusalIn, TimberlineError } from "./errors.ts";
 import { whenAborted, within } from "./pause.ts";
 
-/** An attempt without success: nothing happened, and will not; nothing happened yet; or it may have happened. */
+/** A failed attempt. `refused`: nothing happened. `later`: nothing happened, try again. `unknown`: it may have happened. */
 export interface Failure {
   readonly fate: "refused" | "later" | "unknown";
   readonly error: TimberlineError;
   readonly retryAfterMs: number;
 }
 
-/** The pause after a limit of the account, ms. It lasts for hours, so by default no attempt follows. */
+/** The pause after a limit of the account, ms. Such a limit lasts for hours, so by default no attempt follows. */
 const limitPauseMs = 60_000;
 
-/** A problem with `Retry-After` says that nothing happened. An error of a proxy says nothing. */
+/** The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error says nothing. */
 export function failureIn(answer: Answer, path: string): Failure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
@@ -27,7 +27,9 @@ export function failureIn(answer: Answer, path: string): Failure {
   return { fate, error: new TimberlineError(problem), retryAfterMs: isLimit ? limitPauseMs : retryAfterMs };
 }
 
-/** Cloudflare answers with its error 1027, and does not run the Worker, once the free plan's requests are used up. */
+/**
+ * The problem for Cloudflare's error 1027, which comes in place of the Worker's answer once the free plan's requests are used up.
+ */
 export function workerLimitIn({ status, text }: Pick<Answer, "status" | "text">): Problem | null {
   if (status !== 429 || !/error\D*1027\b/i.test(text)) return null;
   const detail =
@@ -37,8 +39,8 @@ export function workerLimitIn({ status, text }: Pick<Answer, "status" | "text">)
 }
 
 /**
- * The failure if an answer says that all is well, but not in the form of the API. `isKnown`: Timberline has answered there before.
- * Otherwise the address is probably wrong, and no later answer will be better.
+ * The failure for a successful answer that does not have the API's form. `isKnown`: Timberline has answered at this address
+ * before. Otherwise the address is probably wrong, and no attempt follows.
  */
 export function unread(answer: Answer, cause: unknown, isKnown: boolean): Failure {
   return {
@@ -48,7 +50,7 @@ export function unread(answer: Answer, cause: unknown, isKnown: boolean): Failur
   };
 }
 
-/** The failure if no answer came. `isKnown`: as above. Otherwise no attempt follows one that could send nothing. */
+/** The failure if no answer came. If nothing could be sent, another attempt follows only if the address `isKnown`. */
 export function unanswered(url: string, cause: unknown, isKnown: boolean): Failure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";
   return { fate, error: unreachable(url, cause), retryAfterMs: 0 };
@@ -78,17 +80,17 @@ function jsonOf(text: string): unknown {
   }
 }
 
-/** What Node says of a server without TLS is long, and hard to understand. */
+/** Node's code for a server without TLS. Its own message is long and hard to understand. */
 const noTls = "ERR_SSL_WRONG_VERSION_NUMBER";
 
-/** The error of `fetch` often says only that it failed; the reason is in its cause. */
+/** The innermost reason of an error. The error of `fetch` often says only that it failed. */
 function reasonOf(error: unknown): string {
   const { cause, message, code } = Object(error);
   if (code === noTls) return "it does not speak TLS: try http:// instead of https://";
   return cause === undefined ? message || code || String(error) : reasonOf(cause);
 }
 
-/** Errors before there is a connection, or while its certificate is checked. */
+/** The codes of errors that come before there is a connection, or while its certificate is checked. */
 const early = new RegExp(`^(ECONNREFUSED|ENOTFOUND|UND_ERR_CONNECT_TIMEOUT|${noTls}|UNABLE_TO_.*|.*CERT.*)$`);
 
 /** Whether there was no connection, so that nothing was sent. Only Node and Bun tell. */
@@ -106,7 +108,7 @@ export interface Answer {
   readonly text: string;
 }
 
-/** The body of an answer may pause for so long, ms. */
+/** The longest pause in the body of an answer, ms. */
 const silenceMs = 15_000;
 
 /**
@@ -137,7 +139,7 @@ export async function answerTo(
   }
 }
 
-/** The text of a body, in pieces as they come. Rejects when the signal is aborted, also if a `fetch` of one's own ignores that. */
+/** The text of a body, piece by piece. Rejects when the signal is aborted, even if a custom `fetch` ignores the signal. */
 export async function* piecesOf(
   body: Response["body"],
   signal: AbortSignal,
@@ -159,8 +161,8 @@ export function leavesOpen({ kind }: Pick<Problem, "kind">): boolean {
 }
 
 /**
- * Whether a refusal also says what became of earlier attempts that got none. A stored batch of the producer would have been
- * recognized, and a log only grows, so these can't be stored later.
+ * Whether this refusal also settles earlier attempts that got no answer. The log would have recognized a stored batch of the
+ * producer. And a log only grows, so these attempts can't be stored later.
  */
 export function isConclusive(error: unknown): boolean {
   if (!(error instanceof TimberlineError)) return false;

@@ -30,15 +30,15 @@ export interface LogChanged {
   readonly earliest: number;
   /** The next sequence number. */
   readonly tail: number;
-  /** It is closed for ever. */
+  /** The log takes no more records. */
   readonly closed: boolean;
-  /** Appends with another one are refused; null: there is none. */
+  /** Appends with another fencing token are refused; null: there is none. */
   readonly fencingToken: string | null;
 }
 
 /**
- * One log. `In` is the type of the JSON values that it takes, `Out` that of those that are read. Every method throws
- * `TimberlineError`, and a write `OutcomeUnknownError` if it may have happened.
+ * One log. `In` is the type of the JSON values that are appended, and `Out` the type of the values that are read. Every method
+ * throws `TimberlineError`. A write that may have happened throws `OutcomeUnknownError`.
  */
 export class Log<In = unknown, Out = In> {
   readonly name: string;
@@ -53,7 +53,12 @@ export class Log<In = unknown, Out = In> {
     this.#pool = pool;
   }
 
-  /** Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known. */
+  /**
+   * Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known.
+   * @example
+   * const { end } = await log.append({ json: { id: 1 } });
+   * await log.append([{ data: "two" }, { data: "three" }], { expectedSeq: end });
+   */
   async append(
     records: RecordInput<In> | readonly RecordInput<In>[],
     options: AppendOptions = {},
@@ -65,19 +70,28 @@ export class Log<In = unknown, Out = In> {
     return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
   }
 
-  /** Appends many records, fast and each exactly once. */
+  /**
+   * Makes a producer, which appends many records fast and each exactly once.
+   * @example await using producer = log.producer({ name: "importer" });
+   */
   producer(options: ProducerOptions = {}): Producer<In> {
     const home = { connection: this.#connection, name: this.name };
     return new Producer(home, this.#codec, options);
   }
 
-  /** One page of records: from `from` up to a limit. `next` of the page is where the next one begins. */
+  /**
+   * One page of records, from `from` up to a limit. The page's `next` is where the next page begins.
+   * @example const { records, next } = await log.page({ from: { last: 10 } });
+   */
   async page(options: PageOptions = {}): Promise<Page<Out>> {
     const page = await wirePage(this.#connection, this.#path("records"), options);
     return { ...page, records: await this.#codec.decode(page.records) };
   }
 
-  /** All records from `from` up to `until`, but none after the tail that the log has when the reading begins. */
+  /**
+   * Reads the records from `from` up to `until`, but none that are appended after the reading has begun.
+   * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
+   */
   read(options: ReadOptions = {}): Records<Out> {
     return this.#records(options.signal, (signal) =>
       readRecords(this.#connection, this.#path("records"), { ...options, signal }),
@@ -85,9 +99,10 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Follows the log: the records that it has from `from` on, and then each new one. It goes on through lost connections, for
-   * as long as that takes, and ends when the log is closed. Throws the problem if the log is deleted (`log-not-found`), its next
-   * records are `trimmed`, or the token does not allow it.
+   * Follows the log: gives its records from `from` on, and then each new one. It reconnects as often as needed, and ends when the
+   * log is closed. Throws if the log is deleted (`log-not-found`), its next records are `trimmed`, or the token does not allow
+   * it.
+   * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options: TailOptions = {}): Records<Out> {
     return this.#records(options.signal, (signal) =>
@@ -96,9 +111,9 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Creates the log. If it exists, it keeps its records and settings, except `retention` and `archive`, which are set if they
-   * are given.
-   * @param settings those of a new log; without them it keeps everything
+   * Creates the log. An existing log keeps its records and settings, but takes `retention` and `archive` if they are given.
+   * @param settings by default, a new log keeps all records
+   * @example await log.create({ retention: { records: 1_000_000 } });
    */
   create(
     { retention, archive, contentType, ttlS, expiresAt }: LogSettings = {},
@@ -116,33 +131,45 @@ export class Log<In = unknown, Out = In> {
     return ask(this.#connection, { method: "PUT", path: this.#path(), json, ...options, isRepeatable: true });
   }
 
-  /** The settings of the log, and where it begins and ends. */
+  /**
+   * The settings of the log, and where it begins and ends.
+   * @example const { earliest, tail } = await log.describe();
+   */
   describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
     const { consistency, signal } = options;
     const query = consistencyQuery(this.#connection, consistency);
     return ask(this.#connection, { path: this.#path(), query, signal });
   }
 
-  /** Makes a log of the name `name` that begins with this log's records, without copying them. */
+  /**
+   * Makes the log `name`, which begins with this log's records. They are not copied.
+   * @example await log.fork("orders-trial", { until: 100 });
+   */
   fork(name: string, options: ForkOptions = {}): Promise<Forked> {
     return forkLog(this.#connection, this.name, name, options);
   }
 
-  /** Drops the records before this sequence number, for ever. */
+  /**
+   * Drops the records before this sequence number. That can't be undone.
+   * @example await log.trim(1_000);
+   */
   trim(before: number, options: Signalled = {}): Promise<LogChanged> {
     return this.#change("trim", { before }, { ...options, isRepeatable: true });
   }
 
-  /** The log takes no more records, for ever, and its readers learn that it ends. */
+  /**
+   * Closes the log: it takes no more records, and its readers learn that it ends. That can't be undone.
+   * @example const { tail } = await log.close();
+   */
   close(options: Signalled = {}): Promise<LogChanged> {
     return this.#change("close", undefined, { ...options, isRepeatable: true });
   }
 
   /**
-   * Sets the fencing token: appends with another one are refused from now on. With `expected`, only if that is the token in
-   * force (null: none).
-   * @param token the new one; null: none
-   * @param options the condition, and a signal
+   * Sets the fencing token: appends with another one are refused from now on.
+   * @param token the new token; null: none
+   * @param options `expected`: only if this is the current token (null: none)
+   * @example await log.fence("writer-2", { expected: "writer-1" });
    */
   fence(
     token: string | null,
@@ -151,26 +178,36 @@ export class Log<In = unknown, Out = In> {
     return this.#change("fence", { token, expected }, { ...options, isRepeatable: expected === undefined });
   }
 
-  /** Deletes the log with its records. Not tried again after a lost answer: the name may be that of a new log by then. */
+  /**
+   * Deletes the log with its records. The request is not repeated after a lost answer: a new log may have the name by then.
+   * @example await log.delete();
+   */
   delete(options: Signalled = {}): Promise<void> {
     return ask(this.#connection, { method: "DELETE", path: this.#path(), ...options });
   }
 
   /**
-   * The records that the consumer `name` still wants, for one `for await`. Of all workers with the same consumer one gets
-   * records; when it ends or dies, another one goes on. A record is done when the next one is asked for, and comes again if
-   * the loop ends before. Throws the problem that ends the work, such as `trimmed`, and the reason of the signal.
+   * The records that the consumer `name` has not done yet, for one `for await`. Only one worker of a consumer gets records. When
+   * it ends or dies, another one goes on. A record is done when the next one is asked for, and comes again if the loop ends
+   * before. Throws the problem that ends the work, such as `trimmed`, or the signal's reason.
+   * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
     return new Consumption(this.consumer(name), (place) => this.tail(place), options);
   }
 
-  /** A consumer, by its name. No request is sent. */
+  /**
+   * A consumer, by its name. No request is sent.
+   * @example const billing = log.consumer("billing");
+   */
   consumer(name: string): Consumer {
     return new Consumer(name, this.#connection, this.#path("consumers"));
   }
 
-  /** All consumers of the log, by name. */
+  /**
+   * All consumers of the log, by name.
+   * @example for await (const { name, position } of log.consumers()) console.log(name, position);
+   */
   consumers({
     consistency,
     signal,

@@ -1,23 +1,23 @@
 /**
- * A bearer token, or a function that gives one. Its token is used until it is about to expire (the claim `exp` of a signed token),
- * or is refused: then the function is called with it. So one client is for one user. If the function throws, the request fails with
- * that error; a tail that has begun tries again, as after a lost connection.
+ * A bearer token, or a function that gives one. The client keeps the function's token until it is about to expire (the claim
+ * `exp` of a signed token). So one client is for one user. If the server refuses a token, the function is called with that token.
+ * If the function throws, the request fails with that error, but a tail that has begun tries again.
  */
 export type TokenSource = string | ((refused?: string) => string | Promise<string>);
 
 /** One attempt of a request, for logs, metrics and traces. */
 export interface Attempt {
-  /** Of HTTP, such as `POST`. */
+  /** The HTTP method, such as `POST`. */
   readonly method: string;
-  /** Its address, with the query. */
+  /** The request's address, with the query. */
   readonly url: string;
   /** Counts the attempts of a request from 1. */
   readonly attempt: number;
   /** The HTTP status; null if there was no answer. */
   readonly status: number | null;
-  /** Until the answer was read, ms. */
+  /** The time until the answer was read, ms. */
   readonly durationMs: number;
-  /** Why it failed. */
+  /** Why the attempt failed. */
   readonly error?: unknown;
 }
 
@@ -25,34 +25,45 @@ export interface Attempt {
 export interface TimberlineOptions {
   /** Where the API is, with the prefix of the Worker if it has one: `https://log.example` or `https://site.example/log`. */
   readonly url: string | URL;
-  /** What the requests need, unless the cluster asks for no token, as a local one does. */
+  /** The token for all requests. A local cluster needs none. @default no token */
   readonly token?: TokenSource | undefined;
-  /** The name of the cluster; without it `main`. */
+  /** The name of the cluster. @default "main" */
   readonly cluster?: string | undefined;
   /**
-   * For how long a request is tried again if that is safe, ms. The default is a minute. But an address that never answered as
-   * Timberline is probably wrong: then a request fails at once if another program answers, or if nothing could be sent (Node and Bun
-   * tell that).
+   * How long a request is tried again if that is safe, ms. Keep it above 10,000, so that a request outlasts an election. With
+   * less, more writes end in an `OutcomeUnknownError`.
+   *
+   * Without this option, an address that has never answered as Timberline counts as wrong. A request to it fails at once if
+   * another program answers, or if nothing could be sent (Node and Bun tell that).
+   * @default 60_000
    */
   readonly retryForMs?: number;
   /**
-   * False: an append to a name that has no log fails with `log-not-found`. Otherwise it creates the log, which needs a token with
-   * the action `admin`.
+   * Whether an append creates a missing log, which needs a token with the action `admin`. With `false` the append fails with
+   * `log-not-found`, so a mistyped name is noticed.
+   * @default true
    */
   readonly createsLogs?: boolean;
-  /** Headers of every request, for example `traceparent`. */
+  /** Gives more headers for each request, for example `traceparent`. @default none */
   readonly headers?: () => Readonly<Record<string, string>>;
-  /** Called after each attempt of a request. */
+  /** Called after each attempt of a request. @default none */
   readonly onAttempt?: (attempt: Attempt) => void;
-  /** Instead of the global `fetch`, for example one of a service binding. Then tails use no WebSocket, unless one is given. */
+  /**
+   * Sends the requests, for example through a service binding. With it, tails and producers use no WebSocket unless `WebSocket`
+   * is given too.
+   * @default the global fetch
+   */
   readonly fetch?: (url: string, init: RequestInit) => Response | Promise<Response>;
-  /** Instead of the global `WebSocket`; null: none, tails are event streams. */
+  /**
+   * Opens the WebSockets. With null, tails are event streams, and a producer has only one batch under way, which is slower.
+   * @default the global WebSocket
+   */
   readonly WebSocket?: typeof WebSocket | null;
 }
 
-/** What every method takes: its promise then rejects with the signal's reason. */
+/** The option that every method takes. */
 export interface Signalled {
-  /** Aborts the request. A write that was sent may still happen. */
+  /** Aborts the request: the promise rejects with the signal's reason. A write that was sent may still happen. @default none */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -24,7 +24,7 @@ export function within<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T>
   });
 }
 
-/** Stops all that waits for one signal. */
+/** The callbacks that wait for one signal, behind one listener. */
 class Stops {
   readonly #signal: AbortSignal;
   readonly #all = new Set<() => void>();
@@ -51,10 +51,10 @@ class Stops {
 const stopsOf = new WeakMap<AbortSignal, Stops>();
 
 /**
- * Calls `stop` when the signal is aborted, or at once if it is already. Returns a function that ends this.
+ * Calls `stop` when the signal is aborted, or at once if it already is. Returns a function that ends the wait.
  *
- * A signal may live for months, and serve many requests at once. It gets one listener for all of them, because Node warns of
- * more than ten, and Node 20 keeps a part of all that `AbortSignal.any` makes of a signal.
+ * A signal may live for months, and serve many requests at once. It gets one listener for all of them: Node warns of more than
+ * ten listeners, and Node 20 leaks memory with each `AbortSignal.any` of a signal.
  */
 export function whenAborted(signal: AbortSignal, stop: () => void): () => void {
   const stops = stopsOf.get(signal) ?? new Stops(signal);

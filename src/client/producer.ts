@@ -6,7 +6,10 @@ import { Delivery, type LogHome } from "./delivery.ts";
 
 /** Who a producer is, and how it gathers records into batches. */
 export interface ProducerOptions extends Identity, Gathering {
-  /** Ends the producer at once. Records that were sent and have no answer yet fail with an `OutcomeUnknownError`. */
+  /**
+   * Ends the producer at once. Records that were sent and have no answer yet fail with an `OutcomeUnknownError`.
+   * @default none
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -16,14 +19,11 @@ const room = Promise.resolve();
  * Appends many records fast, in the order of the calls, each exactly once. It gathers them into batches, and has many batches
  * under way. Close it at the end.
  *
- * If a value or its batch can't be stored, only that fails. Any other failure ends the producer: then no later record is
- * stored.
- *
+ * If the log can't take a value or its batch, only that value or batch fails. Any other failure ends the producer, and no later
+ * record is stored.
  * @example
- * ```ts
  * await using producer = log.producer();
  * for (const id of [1, 2, 3]) producer.append({ json: { id } });
- * ```
  */
 export class Producer<In = unknown> implements AsyncDisposable {
   readonly #codec: Pick<Codec<In, unknown>, "encodeOne">;
@@ -53,9 +53,13 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Appends a record. The promise tells its place, or why it has none: you may wait for it, or leave the failures to `flush`
-   * and `close`. The problem `batch-trimmed` is no failure: the record was stored, and is trimmed by now. Throws if the producer
-   * is closed.
+   * Appends a record. The promise gives its place, or says why it has none. You may wait for it, or leave the failures to `flush`
+   * and `close`. The problem `batch-trimmed` is not a failure: the record was stored, and is trimmed by now. Throws if the
+   * producer is closed.
+   * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more.
+   * @example
+   * producer.append({ json: { word: "Hello" } });
+   * const { seq } = await producer.append({ json: { word: "world" } }, { close: true });
    */
   append(record: RecordInput<In>, options?: Pick<AppendOptions, "close">): Promise<Place> {
     if (this.#isClosed) throw new Error("The producer is closed.");
@@ -71,14 +75,22 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits until there is room for more records: call it between appends, so that memory stays bounded. Throws as `flush` does
-   * if the producer has ended.
+   * Waits until there is room for more records. Call it between appends, so that memory stays bounded. Throws as `flush` does if
+   * the producer has ended.
+   * @example
+   * for (let id = 0; id < 1_000_000; id++) {
+   *   producer.append({ json: { id } });
+   *   await producer.ready();
+   * }
    */
   ready(): Promise<void> {
     return this.#backlog.isFull || this.#delivery.hasEnded ? this.#room() : room;
   }
 
-  /** Waits for all records so far. Throws the first failure that was not thrown before. */
+  /**
+   * Waits for all records so far. Throws the first failure that was not thrown before.
+   * @example await producer.flush();
+   */
   async flush(): Promise<void> {
     const last = this.#backlog.batches.at(-1);
     this.#backlog.hurry();
@@ -88,7 +100,10 @@ export class Producer<In = unknown> implements AsyncDisposable {
     if (failure !== null) throw failure.error;
   }
 
-  /** Waits for all records as `flush` does, and ends the producer. */
+  /**
+   * Waits for all records as `flush` does, and ends the producer. The log stays open.
+   * @example await producer.close();
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     try {

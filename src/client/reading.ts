@@ -11,26 +11,31 @@ export type Position =
 
 /** Which records are read, and how fresh they must be. */
 export interface ReadOptions {
-  /** Where to begin; without it at the earliest record. */
+  /** Where to begin. @default "earliest" */
   readonly from?: Position;
-  /** Where to end: no record at or after this sequence number. */
+  /** Where to end: no record at or after this sequence number is read. @default the log's tail */
   readonly until?: number;
   /**
-   * `linearizable`, the default: every append that was acknowledged before is seen. `local`: what the nearest replica has,
-   * but always what this client has appended or read before, except by a tail.
+   * `linearizable` sees every append that was acknowledged before. `local` sees what the nearest node has, which saves a round
+   * trip between regions but may miss the newest appends. It always sees what this client has appended or read, except through a
+   * tail.
+   * @default "linearizable"
    */
   readonly consistency?: "linearizable" | "local";
-  /** Ends the reading: it throws the signal's reason. */
+  /** Ends the reading, which then throws the signal's reason. @default none */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** How long a page is, and how long it waits for its first record. */
 export interface PageOptions extends ReadOptions {
-  /** Records, at most; without it 1,000. */
+  /** The most records in the page. @default 1_000 */
   readonly limit?: number;
-  /** Stored bytes, at most, in whole batches; there is always one batch. Without it 1 MiB. */
+  /**
+   * The most stored bytes in the page, in whole batches. The first batch always fits. Lower it for a slow connection.
+   * @default 1_048_576
+   */
   readonly maxBytes?: number;
-  /** If there is nothing yet, wait this long for it, ms; 30,000 at most. */
+  /** How long to wait if there is no record yet, ms; at most 30,000. A long wait costs less than many requests. @default 0 */
   readonly waitMs?: number;
 }
 
@@ -72,7 +77,7 @@ export interface LinesPage extends Omit<Page, "records" | "complete"> {
   readonly records: readonly string[];
 }
 
-/** One page as lines. `path` is that of a log's records, or of its export. */
+/** One page as lines. `path` leads to a log's records, or to its export. */
 export function linesPage(connection: Connection, path: string, options: PageOptions): Promise<LinesPage> {
   return connection.request(
     callOf(connection, path, "application/x-ndjson", options),
@@ -89,7 +94,7 @@ export function linesPage(connection: Connection, path: string, options: PageOpt
   );
 }
 
-/** All records as lines, page by page. `limit` is that of a page. */
+/** All records as lines, page by page. `limit` counts for each page. */
 export function readLines(
   connection: Connection,
   path: string,
@@ -145,15 +150,15 @@ async function* readPages<Options extends ReadOptions, Found extends Pick<Page, 
   }
 }
 
-/** Pages of records. An abort of the signal ends it at once, and closes all that it has open. */
+/** Pages of records. An abort of the signal ends them at once, and closes their connections. */
 type Pages<Json> = (signal: AbortSignal) => AsyncGenerator<readonly LogRecord<Json>[], void, undefined>;
 
-/** Records to come: for `for await`, or as a `ReadableStream`. Each use begins anew. */
+/** Records for `for await`, or as a `ReadableStream`. Each use reads from the beginning again. */
 export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
   readonly #begin: Pages<Json>;
   readonly #signal: AbortSignal | undefined;
 
-  /** `signal`: of the reader; it also ends the records. */
+  /** `signal` is the reader's own, and also ends the records. */
   constructor(begin: Pages<Json>, signal?: AbortSignal) {
     this.#begin = begin;
     this.#signal = signal;
@@ -163,7 +168,10 @@ export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
     return new PagedIterator(this.#begin, this.#signal);
   }
 
-  /** Asks for a record only when its reader wants one. */
+  /**
+   * The records as a `ReadableStream`. It asks for a record only when its reader wants one.
+   * @example const reader = log.tail().stream().getReader();
+   */
   stream(): ReadableStream<LogRecord<Json>> {
     const records = new PagedIterator(this.#begin, this.#signal);
     return new ReadableStream(
@@ -185,8 +193,8 @@ export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
 type Result<Json> = IteratorResult<LogRecord<Json>, undefined>;
 
 /**
- * Gives the records of pages one by one. A generator could do this too, but costs several times as much a record, and
- * could not be stopped while it waits.
+ * Gives the records of pages one by one. A generator would cost several times as much for each record, and could not be stopped
+ * while it waits.
  */
 class PagedIterator<Json> implements AsyncIterableIterator<LogRecord<Json>, undefined, undefined> {
   readonly #stop = new AbortController();

@@ -7,8 +7,8 @@ const protocol = "timberline.v1";
 const tokenProtocol = "timberline.bearer.";
 
 /**
- * How often the server is asked for a sign of life, ms. A connection that says nothing for as long is lost, whether it
- * was opened or not. Proxies end connections that are silent for longer, often after a minute.
+ * The time between two pings, ms. A connection that says nothing for this long is lost, also if it never opened. Proxies end
+ * silent connections, often after a minute.
  */
 const beatMs = 20_000;
 
@@ -41,7 +41,7 @@ export class Socket<Message> {
   }
 
   /**
-   * Begins to connect. A connection that can't be opened is like one that is lost at once. The signal closes it; throws its
+   * Begins to connect. A connection that can't be opened acts like a lost one. The signal closes the socket. Throws the signal's
    * reason if it is aborted already.
    */
   static async to<Message>(
@@ -59,7 +59,7 @@ export class Socket<Message> {
     return new Socket(new Given(url, [protocol, ...bearer]), signal);
   }
 
-  /** What is sent to a lost connection is lost. */
+  /** Sends a message, or drops it if the connection is lost. */
   send(message: string): void {
     if (!this.#isOver) this.#socket.send(message);
   }
@@ -74,7 +74,7 @@ export class Socket<Message> {
     return text === undefined ? null : JSON.parse(text);
   }
 
-  /** Closes it, also while it connects. Messages that were not taken are gone. */
+  /** Closes the socket, also while it connects. Messages that were not taken are gone. */
   readonly close = (): void => {
     this.#waiting = [];
     this.#end();

@@ -2,30 +2,34 @@ import { ask, type Connection } from "./connection.ts";
 import { type CamelCased, isProblem } from "./errors.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
 
-/** Which logs it follows, and whom it wakes: a webhook, or workers that follow `wakeLog` and claim. */
+/** Which logs a subscription follows, and whom it wakes: a webhook, or workers that follow `wakeLog` and claim. */
 export type SubscriptionSettings = {
-  /** Logs by their names: `*` is one part between slashes, `**` any number. */
+  /** A pattern for the names of its logs: `*` is one part between slashes, `**` any number. @default only `logs` */
   readonly pattern?: string;
-  /** Logs by name. */
+  /** The names of its logs. @default only the logs that match `pattern` */
   readonly logs?: readonly string[];
   /**
-   * How far logs are done already, by name: the first record of each that is not. All others begin with their first records. So `{}`
-   * is all that is there. Without it, all logs begin at their ends.
+   * The first record that is not done yet, by the name of its log. Logs that are not named begin with their first records, so
+   * `{}` wakes for all existing records.
+   * @default all logs begin at their ends
    */
   readonly from?: Readonly<Record<string, number>>;
-  /** How long a worker may take before others get the work, unless it prolongs that; without it `"30s"`. */
+  /**
+   * How long a worker may take before others get the work, unless it prolongs the lease. Choose about twice the usual time of the
+   * work: with too little it is done twice, and with too much a crash holds it up.
+   * @default "30s"
+   */
   readonly lease?: Duration;
-  /** A note for people. */
+  /** A note for people. @default none */
   readonly description?: string;
 } & ({ readonly webhook: string } | { readonly wakeLog: string });
 
 /** A subscription, and how far its logs are done. */
 export interface SubscriptionState {
-  /** Its id. */
   readonly id: string;
-  /** Whether it calls a webhook, or workers claim. */
+  /** Whether the subscription calls a webhook, or workers claim. */
   readonly type: "webhook" | "pull-wake";
-  /** It has the logs whose names match this; null: only those that were linked by name. */
+  /** The pattern for the names of its logs; null: it has only logs that were linked by name. */
   readonly pattern: string | null;
   /** Its logs, how they were linked, and the first record of each that is not done. */
   readonly logs: readonly {
@@ -35,17 +39,17 @@ export interface SubscriptionState {
   }[];
   /** False: the pattern matches more logs than a subscription may have. */
   readonly logsComplete: boolean;
-  /** What it calls, if it has the type `webhook`. */
+  /** The address to call, for the type `webhook`. */
   readonly webhook: { readonly url: string } | null;
-  /** The log to which it appends wakes, if it has the type `pull-wake`. */
+  /** The log that gets the wakes, for the type `pull-wake`. */
   readonly wakeLog: string | null;
   /** How long a worker may take before others get the work, ms. */
   readonly leaseTtlMs: number;
   /** When it was created, in RFC 3339. */
   readonly createdAt: string;
   /**
-   * `failed`: the last delivery failed, or the last wake ended without progress, and is tried again. `stopped`: that happened too often,
-   * so only new records wake. `create` with the same settings tries again at once.
+   * `failed`: the last delivery failed, or the last wake ended without progress, and is tried again. `stopped`: that happened too
+   * often, so only new records wake. `create` with the same settings tries again at once.
    */
   readonly status: "active" | "failed" | "stopped";
   /** A note for people. */
@@ -55,7 +59,7 @@ export interface SubscriptionState {
 /** A subscription in a list: without its logs, which may be many. */
 export type SubscriptionListed = Omit<SubscriptionState, "logs">;
 
-/** The API's answer. It has the protocol's names where these are not those of the client. */
+/** A subscription as the API gives it, with the names of the Durable Streams protocol. */
 export type SubscriptionReport = Omit<SubscriptionState, "logs" | "logsComplete" | "wakeLog"> & {
   readonly streams: readonly {
     readonly path: string;
@@ -79,8 +83,9 @@ export class Subscription {
   }
 
   /**
-   * Creates it, unless it exists with these settings. Records that are appended from now on cause wakes, and with `from`
-   * those that are there, if it is new.
+   * Creates the subscription, unless it exists with these settings. New records cause wakes from now on. With `from`, a new
+   * subscription also wakes for existing records.
+   * @example await subscription.create({ pattern: "mail/*", webhook: "https://mailer.example/hook" });
    */
   async create(settings: SubscriptionSettings, options: Signalled = {}): Promise<SubscriptionState> {
     const { pattern, logs, from, lease, description } = settings;
@@ -96,29 +101,44 @@ export class Subscription {
     );
   }
 
-  /** Its settings, and how far its logs are done. */
+  /**
+   * The subscription's settings, and how far its logs are done.
+   * @example const { status, logs } = await subscription.get();
+   */
   async get(options: Signalled = {}): Promise<SubscriptionState> {
     return stateOf(await ask(this.#connection, { path: this.#path, ...options }));
   }
 
-  /** Ends it, if there is one. */
+  /**
+   * Deletes the subscription, if it exists.
+   * @example await subscription.delete();
+   */
   async delete(options: Signalled = {}): Promise<void> {
     await ask(this.#connection, { method: "DELETE", path: this.#path, ...options });
   }
 
-  /** Adds logs, from their next records on. */
+  /**
+   * Adds logs, from their next records on.
+   * @example await subscription.link(["orders", "refunds"]);
+   */
   async link(logs: readonly string[], options: Signalled = {}): Promise<void> {
     const call = { method: "POST", path: `${this.#path}/streams`, isRepeatable: true };
     await ask(this.#connection, { ...call, json: { streams: logs }, ...options });
   }
 
-  /** Removes a log that was added by name. */
+  /**
+   * Removes a log that was added by name.
+   * @example await subscription.unlink("refunds");
+   */
   async unlink(log: string, options: Signalled = {}): Promise<void> {
     const path = `${this.#path}/streams/${encodeURIComponent(log)}`;
     await ask(this.#connection, { method: "DELETE", path, ...options, isRepeatable: true });
   }
 
-  /** Takes the work that there is. Null: there is none, or another worker has it. `worker` is a name that others see. */
+  /**
+   * Takes the waiting work. Null: there is none, or another worker has it. `worker` is a name that others see.
+   * @example const wake = await subscription.claim("worker-1");
+   */
   async claim(worker: string, options: Signalled = {}): Promise<Wake | null> {
     const call = { method: "POST", path: `${this.#path}/claim`, json: { worker }, ...options };
     try {
@@ -131,7 +151,7 @@ export class Subscription {
   }
 }
 
-/** All that the token may read, by id. */
+/** The subscriptions that the token may read, by id. */
 export async function listSubscriptions(
   connection: Connection,
   options: Signalled,
@@ -170,7 +190,7 @@ interface WokenStream {
   readonly has_pending: boolean;
 }
 
-/** What the API tells of a wake. */
+/** A wake as the API gives it. */
 export interface WakeReport {
   readonly wake_id: string;
   readonly generation: number;
@@ -185,7 +205,7 @@ function subscriptionPath(id: string): string {
 export class Wake {
   /** The id of the subscription. */
   readonly subscription: string;
-  /** Unique: a webhook that gets the same id twice is called again for the same work. */
+  /** The wake's unique id. A webhook that gets the same id twice is called again for the same work. */
   readonly id: string;
   /** Counts the subscription's wakes. */
   readonly generation: number;
@@ -195,7 +215,7 @@ export class Wake {
   readonly #path: string;
   readonly #token: string;
 
-  /** `route` of the subscription takes the acknowledgements, with `token`. */
+  /** `route` is where the acknowledgements go, below the subscription, with `token`. */
   constructor(
     report: CamelCased<WakeReport>,
     connection: Connection,
@@ -217,20 +237,27 @@ export class Wake {
   }
 
   /**
-   * Stores that these logs are done up to `until`, unless more is done already, and prolongs the lease. Throws the problem `wake-over`
-   * if the wake is over.
+   * Stores that these logs are done up to `until`, unless more is done already, and prolongs the lease. Throws the problem
+   * `wake-over` if the wake is over.
+   * @example await wake.ack(wake.logs.slice(0, 1));
    */
   async ack(logs: readonly Pick<WokenLog, "name" | "until">[], options: Signalled = {}): Promise<void> {
     const acks = logs.map(({ name, until }) => ({ stream: name, offset: offsetOf(until) }));
     await this.#tell({ acks }, options);
   }
 
-  /** All of `logs` is done. Returns whether there is more work, for which another wake follows. */
+  /**
+   * Stores that all of `logs` is done. Returns whether there is more work, for which another wake follows.
+   * @example const hasMore = await wake.done();
+   */
   done(options: Signalled = {}): Promise<boolean> {
     return this.#tell({ done: true }, options);
   }
 
-  /** Ends the wake. Another one follows for what is not done. */
+  /**
+   * Ends the wake. Another one follows for what is not done.
+   * @example await wake.release();
+   */
   async release(options: Signalled = {}): Promise<void> {
     await this.#tell({ acks: [], done: true }, options);
   }
@@ -248,7 +275,7 @@ export class Wake {
   }
 }
 
-/** Digits of each half of an offset. */
+/** The digits in each half of an offset. */
 const digits = 16;
 
 /** The offset of the Durable Streams protocol before this record: its number, and a byte within it. */

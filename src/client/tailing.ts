@@ -17,27 +17,32 @@ import { Socket, webSocketOf } from "./socket.ts";
 
 /** Where a tail begins, and by which connection. */
 export interface TailOptions extends Pick<ReadOptions, "consistency" | "signal"> {
-  /** Where to begin; without it at the next record that is appended. */
+  /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: Position;
-  /** The only way to follow the log. Without it the best one that works, with the others to fall back on. */
+  /**
+   * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the others.
+   * @default the first that works of "websocket", "events" and "poll"
+   */
   readonly via?: Way;
 }
 
 type Pages<End> = AsyncGenerator<readonly WireRecord[], End, undefined>;
 
-/** Stored bytes of a page: few, so that it also arrives over a connection that is slow, or often lost. */
+/** The stored bytes of a page. It is small, so that it also arrives over a slow or unreliable connection. */
 const pageBytes = 65_536;
 /** The longest wait of a long poll, ms. */
 const pollMs = 30_000;
-/** The server waits for longer, even if the log lives only for a second, ms. What ends sooner did not work. */
+/**
+ * A connection or a long poll that ends sooner has failed, ms. The server waits longer, even if the log lives only for a second.
+ */
 const shortMs = 400;
 
 const followers = { websocket: followSocket, events: followEvents };
 
 /**
- * Follows a log until it is closed. Throws the problem that ends it, and the reason of the signal.
+ * Follows a log until it is closed. Throws the problem that ends the tail, or the signal's reason.
  *
- * It begins with a request for a page, and goes back to that after each lost connection: the answer is the next records, or
+ * A tail begins with a request for a page, and makes another one after each lost connection. The answer has the next records, or
  * says why there are none. So it does not matter how a connection ends, or whether one can be opened at all.
  */
 export class Tail {
@@ -78,7 +83,7 @@ export class Tail {
     let isOpen = false;
     for await (const news of followers[way](this.#connection, this.#path, query, this.#signal)) {
       if (news === "closed") return news;
-      // Another log may have the name by now, so this is not asked for.
+      // Ask for no page: another log may have the name by now.
       if (news === "deleted") throw deletedError();
       isOpen = true;
       this.#next = advanced(this.#next, (news.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
@@ -96,13 +101,13 @@ export class Tail {
     return page;
   }
 
-  /** Pauses before the next attempt: for longer, the more attempts in a row were short. */
+  /** Pauses before the next attempt. The pause grows with each short attempt in a row. */
   async #backOff(beganAt: number): Promise<void> {
     this.#failures = performance.now() - beganAt < shortMs ? this.#failures + 1 : 0;
     await pause(backoffMs(this.#failures), this.#signal);
   }
 
-  /** Asks until there is an answer, or a refusal that no waiting repairs. */
+  /** Asks for the next page until there is an answer, or a refusal that a retry can't change. */
   async #nextPage(options: PageOptions = {}): Promise<WirePage> {
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -122,7 +127,7 @@ export class Tail {
     try {
       return await ask(consistency === undefined ? {} : { consistency });
     } catch (error) {
-      // A replica that lags does not know a new log, or a record that was read elsewhere.
+      // A node that lags may not know a new log, or a record that was read elsewhere.
       if (consistency === "local" && isRefusal(error)) return ask({});
       throw error;
     }
@@ -136,7 +141,7 @@ function deletedError(): TimberlineError {
 /** How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long polls). */
 type Way = "websocket" | "events" | "poll";
 
-/** After this long a better way is tried again, ms: the network may be another one. */
+/** The time after which a better way is tried again, ms. The network may have changed. */
 const retryMs = 600_000;
 
 /** The ways that are left to one tail, best first. A proxy may refuse WebSockets, or hold back event streams. */
@@ -145,7 +150,7 @@ class Ways {
   #at = 0;
   #leftAt = 0;
 
-  /** `forced`: the only one. Throws `TypeError` if this runtime does not have it. */
+  /** `forced` is the only way to use. Throws a `TypeError` if this runtime does not have it. */
   constructor(options: TimberlineOptions, forced?: Way) {
     const hasSocket = webSocketOf(options) !== null;
     if (forced === "websocket" && !hasSocket) throw new TypeError("There is no WebSocket here.");
@@ -158,23 +163,23 @@ class Ways {
     return this.#all[this.#at] ?? "poll";
   }
 
-  /** The best way did not work, but requests do. */
+  /** Goes on to the next way, because the best one failed although requests work. */
   leave(): void {
     this.#at = Math.min(this.#at + 1, this.#all.length - 1);
     this.#leftAt = performance.now();
   }
 }
 
-/** What a connection that follows a log brings: records, maybe none, or the end of the log. */
+/** What a connection brings: records, maybe none, or the end of the log. */
 type News = readonly WireRecord[] | "closed" | "deleted";
 
 /**
- * Follows a log over one connection. The first news is that it stands. It finishes when the connection is lost, for whatever
- * reason, and never throws for that: a request for the next page then tells the reason.
+ * A connection that follows a log. The first item, which may be empty, shows that the connection is open. It finishes when the
+ * connection is lost, and never throws: the request for the next page then tells the reason.
  */
 type Live = AsyncGenerator<News, void, undefined>;
 
-/** Whether a tail's last message, or event, says how the log itself ended. The other ends are those of a connection. */
+/** Whether a tail's last message or event says that the log itself has ended, and not only the connection. */
 function isLogEnd(kind: string): kind is "closed" | "deleted" {
   return kind === "closed" || kind === "deleted";
 }
@@ -184,10 +189,10 @@ const windowBytes = 524_288;
 
 interface Message {
   readonly kind: string;
-  /** Of `tailing`: the credit at the beginning. */
+  /** The first credit, in a `tailing` message. */
   readonly credit?: number;
   readonly records?: readonly WireRecord[];
-  /** Of `records`: the credit that they used. */
+  /** The credit that a `records` message has used. */
   readonly bytes?: number;
 }
 
@@ -215,12 +220,12 @@ async function* followSocket(connection: Connection, path: string, query: Query,
   }
 }
 
-/** How often a server without news sends a sign of life, ms; at most twice as long. */
+/** The time between two signs of life of a server without new records, ms. The server may take twice as long. */
 const beatMs = 10_000;
-/** A stream that is silent for longer is lost, or a proxy holds it back. */
+/** The longest silence of an event stream, ms. After that it is lost, or a proxy holds it back. */
 const silenceMs = 25_000;
 
-/** Follows a log by server-sent events (HTML Standard §9.2). The reader's pace is that of the stream. */
+/** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the reader's pace. */
 async function* followEvents(connection: Connection, path: string, query: Query, signal: AbortSignal): Live {
   const lost = new AbortController();
   const lose = (): void => lost.abort();
@@ -250,7 +255,7 @@ async function* followEvents(connection: Connection, path: string, query: Query,
   }
 }
 
-/** Each event has a name, and its data in one line. */
+/** The records and the end in whole events. Each event has a name, and its data in one line. */
 function newsOf(events: string): readonly News[] {
   const records: WireRecord[] = [];
   let name = "";

@@ -11,19 +11,19 @@ import { consistencyQuery, type ReadOptions } from "./reading.ts";
 import { listSubscriptions, Subscription, type SubscriptionListed } from "./subscription.ts";
 
 export interface LogsOptions extends Signalled {
-  /** Only logs whose names begin with this; without it all that the token allows. */
+  /** Only logs whose names begin with this. @default all logs that the token allows */
   readonly prefix?: string;
-  /** Their names have this in them, in upper or lower case. */
+  /** Only logs whose names contain this, in upper or lower case. It is slower than `prefix`. @default any name */
   readonly contains?: string;
-  /** Only the forks of the log with this name: of more than 1,000 the newest. */
+  /** Only the forks of the log with this name, and at most the newest 1,000. @default forks and other logs */
   readonly forksOf?: string;
 }
 
 /** Which logs are listed, and how many at a time. */
 export interface LogsPageOptions extends LogsOptions, Pick<ReadOptions, "consistency"> {
-  /** Logs, at most. */
+  /** The most logs in the page. @default 100 */
   readonly limit?: number;
-  /** That of the page before. */
+  /** The `cursor` of the page before. @default the first page */
   readonly cursor?: string | undefined;
 }
 
@@ -43,18 +43,15 @@ const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): Query => ({
   forks_of: forksOf,
 });
 
-/** Logs whose single appends share producers; the others begin with new ones. */
+/** The most logs whose producers the client keeps. Any other log begins with new producers. */
 const poolsMax = 1_000;
 
 /**
- * A client of one cluster. Make one and keep it: it remembers what it has written, so that its reads see that, and the
+ * A client of one cluster. Make one and keep it. It remembers what it has written, so that its reads see that, and it reuses the
  * producers of its appends.
- *
  * @example
- * ```ts
  * const client = new Timberline({ url: "https://log.example", token: process.env.TIMBERLINE_TOKEN });
  * await client.log("orders").append({ json: { id: 1 } });
- * ```
  */
 export class Timberline {
   readonly #connection: Connection;
@@ -64,7 +61,10 @@ export class Timberline {
     this.#connection = new Connection({ ...options, token: keptToken(options.token) });
   }
 
-  /** A log, by its name. No request is sent. With a schema, its records have JSON values of that type. */
+  /**
+   * A log, by its name. No request is sent. With a schema, its records have JSON values of that type.
+   * @example const orders = client.log("orders", { schema: z.object({ id: z.int() }) });
+   */
   log(name: string): Log;
   log<In, Out>(name: string, options: { readonly schema: StandardSchemaV1<In, Out> }): Log<In, Out>;
   log<In, Out>(name: string, options: { readonly schema?: StandardSchemaV1<In, Out> } = {}): Log<In, Out> {
@@ -72,16 +72,16 @@ export class Timberline {
   }
 
   /**
-   * Logs, by name. It asks for them page by page, as the loop goes on.
-   * @param options which ones, and a signal
+   * Lists logs by name. It asks for them page by page, as the loop goes on.
+   * @example for await (const { name, tail } of client.logs({ prefix: "orders/" })) console.log(name, tail);
    */
   logs({ signal, ...options }: LogsOptions = {}): AsyncGenerator<LogDescription, void, undefined> {
     return listed(this.#connection, "logs", { path: "logs", query: logsQuery(options), signal });
   }
 
   /**
-   * One page of logs. `cursor` of the page asks for the next one.
-   * @param options which ones, how many, and how fresh
+   * One page of logs. The page's `cursor` asks for the next one.
+   * @example const { logs, cursor } = await client.logsPage({ limit: 50 });
    */
   logsPage({ signal, limit, cursor, consistency, ...options }: LogsPageOptions = {}): Promise<LogsPage> {
     const query = {
@@ -93,17 +93,26 @@ export class Timberline {
     return ask(this.#connection, { path: "logs", query, signal });
   }
 
-  /** The subscriptions that the token may read, by id. */
+  /**
+   * The subscriptions that the token may read, by id.
+   * @example for (const { id, status } of await client.subscriptions()) console.log(id, status);
+   */
   subscriptions(options: Signalled = {}): Promise<readonly SubscriptionListed[]> {
     return listSubscriptions(this.#connection, options);
   }
 
-  /** A subscription, by its id. No request is sent. */
+  /**
+   * A subscription, by its id. No request is sent.
+   * @example const mailer = client.subscription("mailer");
+   */
   subscription(id: string): Subscription {
     return new Subscription(id, this.#connection);
   }
 
-  /** A cluster, by its name; without one that of this client. No request is sent. */
+  /**
+   * A cluster, by its name; by default this client's cluster. No request is sent.
+   * @example const { leader } = await client.cluster().status();
+   */
   cluster(name: string = this.#connection.options.cluster ?? "main"): Cluster {
     return new Cluster(name, this.#main());
   }
@@ -111,6 +120,7 @@ export class Timberline {
   /**
    * The clusters of the deployment. It needs a token with the action `admin`.
    * @param options `deleted: true`: only the deleted ones that can still be taken back
+   * @example for (const { name } of await client.clusters()) console.log(name);
    */
   async clusters({
     deleted,
@@ -124,14 +134,14 @@ export class Timberline {
     return (await answer).clusters;
   }
 
-  /** The other clusters are below `main`. */
+  /** A connection to `main`, because the paths of all clusters are below it. */
   #main(): Connection {
     return new Connection({ ...this.#connection.options, cluster: "main" });
   }
 
   #poolOf(name: string): ProducerPool {
     const pool = this.#pools.get(name) ?? new ProducerPool();
-    // The log that was used last is the newest again.
+    // The map keeps its logs in the order of their last use.
     this.#pools.delete(name);
     this.#pools.set(name, pool);
     const [oldest] = this.#pools.keys();
@@ -143,7 +153,7 @@ export class Timberline {
 /** A token that expires sooner is replaced before it is used, ms: the request takes time, and clocks differ. */
 const spareMs = 10_000;
 
-/** The same source of tokens, but a function is called only if its last token was refused, or expires soon. */
+/** Caches the tokens of a function: it is called again only if its last token was refused, or expires soon. */
 function keptToken(source: TokenSource | undefined): TokenSource | undefined {
   if (typeof source !== "function") return source;
   let last: Promise<string> | null = null;

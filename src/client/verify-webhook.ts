@@ -6,11 +6,11 @@ import { Wake, type WakeReport } from "./subscription.ts";
 
 /** How old a call may be, ms, and how far the clocks may differ. */
 const ageMaxMs = 300_000;
-/** How long keys are used before they are fetched again, ms: revoked ones must end. */
+/** How long keys are used before they are fetched again, ms. A revoked key works until then. */
 const keysMs = 300_000;
 /** How long to wait before an unknown key is looked for again, ms, because anyone can name one. */
 const unknownMs = 10_000;
-/** A webhook must answer in time, so the keys must come soon, ms. */
+/** How long the request for the keys is tried, ms. It is short, because a webhook must answer in time. */
 const retryForMs = 5_000;
 
 /** 64 bytes in base64url. */
@@ -29,7 +29,7 @@ interface KeySet {
   readonly fetchedAt: number;
 }
 
-/** By their addresses. */
+/** The fetched key sets, by their addresses. */
 const keySets = new Map<string, KeySet>();
 
 interface Notification extends WakeReport {
@@ -40,22 +40,20 @@ interface Notification extends WakeReport {
 
 /** The options of the client, and which calls a webhook expects. */
 export interface WebhookOptions extends TimberlineOptions {
-  /** The id of its subscription. Others may name any address for a subscription of theirs. */
+  /** The id of the expected subscription. Other users could point their own subscriptions at this webhook. */
   readonly subscription: string;
-  /** The address that the subscription calls. Without it that of the request, which a proxy may have changed. */
+  /** The address that the subscription calls. Give it behind a proxy that changes the address. @default request.url */
   readonly webhook?: string;
 }
 
 /**
- * The wake that a webhook is called for, after a check that the call is genuine, of this subscription, for this address, and not older
- * than five minutes. Throws the problem `invalid-signature` if it is not. Answer with `Response.json({ done: true })` when all is done;
- * or at once with any 2xx, and call `done` of the wake later.
+ * Checks the call of a webhook, and returns its wake. The call must be genuine, for this subscription and this address, and at
+ * most five minutes old. Otherwise this throws the problem `invalid-signature`. Answer with `Response.json({ done: true })` when
+ * all is done. Or answer at once with any 2xx, and call the wake's `done` later.
  *
- * A wake may come twice, and anyone who has seen a call can send it again within the five minutes. `await wake.ack([])` throws the problem
- * `wake-over` if its work is done already.
- *
- * @example
- * const wake = await verifyWebhook(request, { url: "https://log.example.com", subscription: "mailer" });
+ * A wake may come twice, and anyone who has seen a call can send it again within the five minutes. `await wake.ack([])` throws
+ * the problem `wake-over` if the work is done already.
+ * @example const wake = await verifyWebhook(request, { url: "https://log.example", subscription: "mailer" });
  */
 export async function verifyWebhook(request: Request, options: WebhookOptions): Promise<Wake> {
   const connection = new Connection({ retryForMs, ...options });

@@ -15,27 +15,30 @@ const READY_POLL_MS = 50;
 /** How often `onLate` is called, ms. */
 const LATE_MS = 10_000;
 
-/** Shorter than a deployed cluster needs, because on one machine only a busy processor delays a message. */
+/** The timeouts are shorter than in production, because on one machine only a busy processor delays a message. */
 const ELECTION_TIMEOUT_MS = 1_000;
 const HEARTBEAT_MS = 100;
 
 export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog" | "strict"> {
   /** The directory of its state, which survives restarts. */
   readonly data: string;
-  /** At most 5. */
+  /** The number of nodes, at most 5. */
   readonly nodes: number;
   /** 0 chooses a free port. */
   readonly port: number;
   /** Aborts the start. */
   readonly signal?: AbortSignal;
-  /** Variables of the Worker that override those of a local cluster. */
+  /** Variables of the Worker. They win over the defaults of a local cluster. */
   readonly vars?: Readonly<Record<string, string>>;
   /** The entry point of another Worker with the same interface. */
   readonly entryPoint?: string;
 }
 
 interface LockedOptions extends Omit<ClusterOptions, "data"> {
-  /** Called again and again while there is no leader. With it the start waits without end, as someone may have to recover the cluster. */
+  /**
+   * Called repeatedly while there is no leader. With it the start never gives up, because someone may have to recover the
+   * cluster.
+   */
   readonly onLate?: (url: string) => void;
 }
 
@@ -137,7 +140,7 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
   }
 }
 
-/** `ok`, or the error. */
+/** The answer to a request: `ok`, or the error. */
 async function answerOf(url: string, init: RequestInit): Promise<string> {
   try {
     const response = await fetch(url, init);

@@ -4,11 +4,11 @@ import type { DatabaseSync } from "node:sqlite";
 
 /** The description of the cluster in a data directory. */
 interface Manifest {
-  /** Null if no cluster was created yet. */
+  /** The number of nodes; null if no cluster was created yet. */
   readonly nodes: number | null;
   /** The process that uses the directory, or used it last. */
   readonly pid: number;
-  /** Where that process serves the cluster; null: it does not yet, or no more. */
+  /** Where that process serves the cluster; null: it does not serve now. */
   readonly url: string | null;
 }
 
@@ -30,7 +30,7 @@ export interface DataDirectory {
 
 /**
  * Locks a data directory for this process, and creates it if it is missing. Throws `DataDirectoryError` if another process has
- * the lock, or if the directory holds a cluster of another size. `wanted`: null means as many as it has, 3 at first.
+ * the lock, or if the directory holds a cluster of another size. `wanted` is the number of nodes; null: as before, or 3 at first.
  */
 export function lockDataDirectory(directory: string, wanted: number | null): DataDirectory {
   makeDirectory(directory);
@@ -51,7 +51,7 @@ export function lockDataDirectory(directory: string, wanted: number | null): Dat
     );
   }
   let kept = nodesBefore;
-  // Commands may read it at any moment.
+  // Commands may read the file at any moment, so it is replaced in one step.
   const note = (url: string | null): void => {
     writeFileSync(
       `${file}.next`,

@@ -6,12 +6,12 @@ import { manifest } from "./manifest.ts";
 
 type MiniflareModule = typeof import("miniflare");
 
-/** Earlier versions take other options. */
+/** The oldest major version of Miniflare that works. Earlier ones take other options. */
 const MAJOR_MIN = 5;
 
 /**
- * Miniflare, which runs Workers on this machine. The package does not depend on it, because it is large and a client does
- * not need it. So it is that of the project, or of the project's wrangler. Throws if there is none.
+ * Loads Miniflare, which runs Workers on this machine, from the project or from its wrangler. Throws if there is none. The
+ * package does not depend on it, because it is large and a client does not need it.
  */
 export async function loadMiniflare(): Promise<MiniflareModule> {
   const projects = [import.meta.url, join(process.cwd(), "package.json")];

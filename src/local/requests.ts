@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import { type Conditions, controlPath, type Usage } from "../strict/rules.ts";
 
-/** The server tries for less than this to find a leader. */
+/** How long one attempt may take, ms: longer than the server tries to find a leader. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
 const PATIENCE_MS = 60_000;
 const PAUSE_MS = 50;
@@ -37,7 +37,7 @@ function problemIn(text: string): string | undefined {
   }
 }
 
-/** Status 0 if there was no answer. */
+/** Sends a request once. The status is 0 if there was no answer. */
 async function attempt(url: URL, init: RequestInit): Promise<{ status: number; text: string }> {
   try {
     const response = await fetch(url, { ...init, signal: AbortSignal.timeout(ATTEMPT_TIMEOUT_MS) });
@@ -120,7 +120,7 @@ export class Platform {
     await this.#ask("POST", "update", String(apartMs));
   }
 
-  /** Gives the object of this name, such as `main/1`, a second life at its next event. */
+  /** Gives the object of this name, such as `main/1`, a second instance at its next event. */
   async move(name: string): Promise<void> {
     await this.#ask("POST", "move", name);
   }

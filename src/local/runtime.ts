@@ -19,7 +19,7 @@ interface Logged {
 
 /** A Worker with SQLite-backed Durable Objects that runs on this machine. */
 export interface RuntimeOptions {
-  /** Also the name of the storage: a Worker with another name does not find its data. */
+  /** The Worker's name. It also names the storage: a Worker with another name does not find the data. */
   readonly name: string;
   /** One bundled module. */
   readonly script: string;
@@ -37,7 +37,7 @@ export interface RuntimeOptions {
   readonly strict?: Conditions | false;
   /** Opens the inspector, on any free port. */
   readonly inspect?: boolean;
-  /** Hears what the Worker logs; without it that is printed. */
+  /** Gets what the Worker logs. By default that is printed. */
   readonly onLog?: (log: Logged) => void;
 }
 
@@ -147,7 +147,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
   };
 }
 
-/** Whether it is workerd's output of an object that was crashed by request, or found the disk full: pages of addresses. */
+/** Whether a message is workerd's long dump of an object that was crashed by request, or that found the disk full. */
 const isCrashDump = ({ message }: Logged): boolean =>
   !message.startsWith(refusalNotice) &&
   /^NOSENTRY|a crash was asked for|SQLITE_FULL|SQLITE_IOERR_SHMSIZE/.test(message);
@@ -168,7 +168,7 @@ const objectBindings = (worker: string, objects: RuntimeOptions["objects"]) =>
     ]),
   );
 
-/** Compiled, as this file is, in the installed package. */
+/** The guard's script. In the installed package it is compiled, like this file. */
 const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import.meta.url));
 
 /** The workerd process of one runtime, through restarts. */
@@ -218,8 +218,8 @@ const besideBytes = 16_777_216;
 const shareMin = 1_000_000;
 
 /**
- * How much of its disk each node may use, bytes. On a full disk a node can't even be read. With this limit it refuses records before
- * that, unless other programs fill the disk.
+ * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit it refuses records
+ * first, unless other programs fill the disk.
  */
 export function storageShare(directory: string, nodes: number): number {
   const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
@@ -228,7 +228,7 @@ export function storageShare(directory: string, nodes: number): number {
   return Math.max(shareMin, Math.min(share, optionsFrom({}).storageBytesMax));
 }
 
-/** With less than this free, a batch may not find room on all nodes, bytes. */
+/** The free space below which the disk counts as full, bytes. Then a batch may not find room on all nodes. */
 const fullBytes = 4_194_304;
 /** How often the free space is looked at, ms. */
 const lookMs = 1_000;

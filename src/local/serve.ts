@@ -17,7 +17,7 @@ interface ServeOptions {
   /** 0 for any free port. Null for the default port, or a free one if that is in use. */
   readonly port: number | null;
   readonly data: string;
-  /** Null for as many as the cluster has, and 3 at the first start. */
+  /** The number of nodes; null: as before, or 3 at the first start. */
   readonly nodes: number | null;
   /** Whether every request needs the token that the first start makes and prints. */
   readonly makesToken: boolean;
@@ -56,7 +56,7 @@ function onLate(url: string): void {
   console.log(`There is no leader yet. \`npx timberline status --url ${url}\` says why.`);
 }
 
-/** Aborted when this program must end. */
+/** A signal that is aborted when this program must end. */
 function interruption(): AbortSignal {
   const interrupted = new AbortController();
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => interrupted.abort());
@@ -101,15 +101,17 @@ async function welcome(
   { isTarget }: Pick<ServeOptions, "isTarget">,
 ): Promise<string> {
   const { leader, term } = await currentLeader(url, bearer(token));
-  const settings = [
+  const lines = [
     ...(isTarget(url) ? [] : [`export TIMBERLINE_URL=${url}`]),
     ...(token === undefined ? [] : ["export TIMBERLINE_TOKEN=…   # the admin token"]),
+    "echo 'first light' | npx timberline append hello",
+    "npx timberline tail hello -f",
   ];
   return `Ready at ${url}, led by node ${leader} in term ${term}
 
 Append a record, and follow the log, in another terminal:
 
-${[...settings, "echo 'first light' | npx timberline append hello", "npx timberline tail hello -f"].map((line) => `  ${line}`).join("\n")}
+${lines.map((line) => `  ${line}`).join("\n")}
 
 Stop with Ctrl-C.`;
 }

@@ -23,7 +23,7 @@ import { assertDirectoryOf, showProgress } from "../files/write-out.ts";
 import { answer, resumable, say } from "../output.ts";
 import { type Ends, endsOf } from "./parts-in.ts";
 
-/** Backs up the cluster that the options name. `since`: the file of a backup that has all before. */
+/** Backs up the cluster that the options name. `since` is an earlier backup: only what came after it is written. */
 export async function backUp(path: string, since: string | undefined, command: Command): Promise<void> {
   await assertDirectoryOf(path);
   if (since !== undefined) await assertLasting(since);
@@ -36,7 +36,7 @@ export async function backUp(path: string, since: string | undefined, command: C
     await writeBackup(path, since === undefined ? null : await endsOf(since), command);
   } finally {
     lock.close();
-    // Only then does nobody need the lock any more, not even a process that has opened it already.
+    // Remove the lock file only once the backup is complete: another process may have it open.
     if (existsSync(path)) await rm(lockPath, { force: true });
   }
 }
@@ -51,14 +51,13 @@ async function writeBackup(path: string, before: Ends | null, command: Command):
       onProgress: progress.update,
       onLost: async (error: unknown) => say(`${await reasonOf(error, target)} Trying again.`),
     };
-    const { index, at } = await resumable(() => download(main, target.cluster, file, watch)).catch(
-      (error: unknown) => {
+    const { index, at } = await resumable(() => download(main, target.cluster, file, watch))
+      .catch((error: unknown) => {
         if (!(error instanceof BackupError && error.fault === "other")) throw error;
         if (file.head === null) throw new Failure(otherCluster);
         throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
-      },
-    );
-    await file.close();
+      })
+      .finally(() => file.close());
     await rename(partial, path);
     const { size: bytes } = await stat(path);
     const done = { file: path, cluster: target.cluster, index, at, bytes };
@@ -87,9 +86,9 @@ const otherCluster = "The earlier backup is of another cluster, or was made befo
 export class BackupFile implements Destination {
   readonly #file: FileHandle;
   readonly #before: Ends | null;
-  /** Null: it has nothing yet. */
+  /** The backup's head; null: the file is still empty. */
   head: Head | null = null;
-  /** It has all rows up to here, or the backup before it does. */
+  /** This file, or the backup before it, has all rows up to here. */
   after: number;
 
   private constructor(file: FileHandle, before: Ends | null) {
@@ -98,9 +97,9 @@ export class BackupFile implements Destination {
     this.after = before?.end.index ?? 0;
   }
 
-  /** Goes on after the last whole part, or begins a new file. Throws `Failure` for a file that is no such backup. */
+  /** Opens a file to go on after its last whole part, or begins a new one. Throws `Failure` if the file is not a backup. */
   static async open(path: string, before: Ends | null): Promise<BackupFile> {
-    // All records are in it, so only its owner may read it.
+    // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
     const file = new BackupFile(handle, before);
     let [length, read] = [0, 0];
@@ -110,7 +109,7 @@ export class BackupFile implements Destination {
         if (part.kind === "end" || (part.kind === "rows" && part.after !== file.after)) break;
         file.#has(part);
         read += frame(payload).length;
-        // Archived parts belong to the rows after them, and come again with those.
+        // Archived parts belong to the rows after them, and come again with these rows.
         if (part.kind !== "archived") length = read;
       }
     } catch (error) {
@@ -129,7 +128,7 @@ export class BackupFile implements Destination {
     await this.#file.appendFile(frame(payload));
   }
 
-  /** Resolves once all of it is on the disk. */
+  /** Resolves once the whole file is on the disk. */
   async close(): Promise<void> {
     await this.#file.sync();
     await this.#file.close();

@@ -49,7 +49,7 @@ export async function importLog(
   await answer(command, { name, records }, () => `${name} has ${count(records, "record")}.`);
 }
 
-/** So that only the same file goes on with a log. */
+/** A digest of the file, so that only the same file can continue an import. */
 async function digestOf(path: string): Promise<string> {
   const hash = createHash("sha256");
   await pipeline(createReadStream(path), hash);
@@ -58,7 +58,7 @@ async function digestOf(path: string): Promise<string> {
 
 export interface ImportTarget {
   readonly name: string;
-  /** As in `Restored`. */
+  /** Names the file, like `from` of `Restored`. */
   readonly from: string;
   readonly format: ImportFormat;
   readonly contentType: string | null;
@@ -72,7 +72,7 @@ const plain = {
   ...{ retention: keepAll, archive: archiveByDefault, ttlSeconds: null, expiresAt: null },
 };
 
-/** The steps that make a log of a file's records. Throws `Failure` for a line that is none. */
+/** The steps that make a log of a file's records. Throws `Failure` for a line that is not a record. */
 export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {
   const { name, from, contentType } = target;
   const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
@@ -97,7 +97,7 @@ function beginAt(start: Seq, createdAt: number, contentType: string | null): Beg
   return { kind: "begin", start, beyond: start, createdAt, contentType, fork: null };
 }
 
-/** The records of a batch are of one producer's batch, or of one time. */
+/** The batches of a file. Records share a batch if they did so at their producer, or have the same time. */
 async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
   let batch: Imported[] = [];
   let bytes = 0;
@@ -142,7 +142,7 @@ function isTogether(a: Imported, b: Imported): boolean {
   return (["id", "epoch", "seq"] as const).every((part) => a.producer?.[part] === b.producer?.[part]);
 }
 
-/** `end`: the place after its last record. */
+/** The step for a batch. `end` is the place after its last record. */
 function stepOf(batch: readonly Imported[], end: number, { now }: ImportTarget): BatchStep {
   const [first] = batch;
   return {

@@ -10,7 +10,7 @@ const natural = z.int().min(0);
 const wellFormed = z.string().refine((text) => text.isWellFormed(), "must be well-formed Unicode");
 const isNullable = (value: unknown): boolean => value === null || wellFormed.safeParse(value).success;
 
-/** Of Kafka: values by name, or names and values in turn. It also has headers without a value. */
+/** Kafka's headers: values by name, or names and values in turn. A header may have no value. */
 type KafkaHeaders = readonly (string | null)[] | Readonly<Record<string, string | null>>;
 
 const recordLine = z.object({
@@ -28,7 +28,7 @@ const recordLine = z.object({
   base64: z.base64().optional(),
 });
 
-/** As most programs write it, and as kcat does. */
+/** A Kafka message, as most programs write it or as kcat does. */
 const kafkaLine = z.object({
   key: wellFormed.nullish(),
   value: z.unknown().optional(),
@@ -75,7 +75,7 @@ function fromRecord(line: Line): Imported {
   return { ...past, record };
 }
 
-/** Its offsets may have gaps, so a record gets a new place, and the offset as a header. */
+/** The record of a Kafka message. Offsets may have gaps, so the record gets a new place, and its offset as a header. */
 function fromKafka(line: Line): Imported {
   const message = checked(line, kafkaLine);
   const { key, value = message.payload, timestamp = message.ts, offset } = message;
@@ -106,7 +106,7 @@ function inTurn(texts: readonly (string | null)[]): readonly (readonly [string, 
   return texts.flatMap((name, at) => (at % 2 === 0 ? [[name ?? "", texts[at + 1] ?? null] as const] : []));
 }
 
-/** A member as it is written: a number may have more digits than a program can tell. */
+/** A field as it is written. A number may have more digits than JavaScript can keep. */
 function textOf({ bytes }: Line, name: string): string | null {
   const text = String(bytes);
   const member = memberOf(text, rootStart(text), name);

@@ -77,7 +77,7 @@ export async function restore(
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
 
-/** The logs that are there after a restore. Those whose time is over are deleted at once. */
+/** The logs that exist after a restore. Expired logs are deleted at once. */
 function lastingNames({ targets }: Selection, keepsAll: boolean): readonly string[] {
   const now = Date.now();
   const lasting = targets.filter(
@@ -86,7 +86,7 @@ function lastingNames({ targets }: Selection, keepsAll: boolean): readonly strin
   return lasting.map(({ name }) => name);
 }
 
-/** Names the file and the moment, so that only the same restore goes on with a log. One under another name adds its own. */
+/** Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds the log's name. */
 function nameOf({ head, end }: Contents, { index, time: last }: Moment): string {
   const moment = [index, last].filter(Number.isFinite).join("");
   return `${head.cluster}@${end.index}/${end.at}${moment === "" ? "" : `<${moment}`}`;
@@ -141,8 +141,8 @@ function subscriptionsText({ subscriptions }: Summary, areRestored: boolean): st
 type LogsByName = ReadonlyMap<string, FoundLog>;
 
 /**
- * Makes the subscriptions of a backup again, each as far as it was. Its logs must be there. A subscription whose id is taken
- * stays as it is. Throws `Failure` if some were refused, after all others.
+ * Creates the subscriptions of a backup again, each as far as it was. Their logs must exist. A subscription whose id is taken
+ * stays as it is. If some are refused, it creates the others and then throws `Failure`.
  */
 async function restoreSubscriptions(
   timberline: Timberline,
@@ -172,7 +172,7 @@ async function make(
   logs: LogsByName,
 ): Promise<void> {
   const from = new Map(links.map((link) => [link.path, firstOpen(link, logs.get(link.path))]));
-  // They were unlinked since. The settings still name them, and must stay the same for a program that sends them at each start.
+  // The settings still name logs that were unlinked later. They must stay the same for a program that sends them at each start.
   const unlinked = configuration.streams.filter((path) => !from.has(path));
   for (const path of unlinked) from.set(path, logs.get(path)?.tail ?? 0);
   await subscription.create({ ...settingsOf(configuration), from: Object.fromEntries(from) });
@@ -191,7 +191,7 @@ function settingsOf(configuration: SubscriptionConfiguration): SubscriptionSetti
   };
 }
 
-/** The first record of a log that is not done. If the log was made again since, that is its first one. */
+/** The first record of a log that is not done. If the name has a new life since, it is that life's first record. */
 function firstOpen({ log, acked }: Link, found: FoundLog | undefined): number {
   if (found === undefined) return 0;
   return log === null || log === found.id ? Math.min(acked, found.tail) : found.state.start;

@@ -10,13 +10,13 @@ import { exitCodes, Failure } from "../failure.ts";
 import { showProgress } from "../files/write-out.ts";
 import { say } from "../output.ts";
 
-/** Bytes of records in one request, at most. One step always fits. */
+/** The most bytes of records in one request. One step always fits. */
 const bytesMax = 524_288;
 
-/** How long a cluster may stay full, and how often that is looked at, ms. */
+/** How long to wait for room in a full cluster, and the pause between two attempts, ms. */
 const [fullMs, fullPauseMs] = [60_000, 500];
 
-/** Does the steps in their order, a request after the other, and shows how far it is: `total` records. */
+/** Sends the steps in their order, one request at a time, and shows the progress towards `total` records. */
 export async function sendSteps(
   { main, target }: Client,
   steps: AsyncIterable<RestoreCommand>,
@@ -51,7 +51,7 @@ export async function sendSteps(
   }
 }
 
-/** Sends again while the cluster is full, because its archive may make room. Throws once that does not happen. */
+/** Sends again while the cluster is full, because its archive may make room. Throws after `fullMs`. */
 async function untilRoom(send: () => Promise<unknown>, onFull: () => void): Promise<void> {
   const deadline = performance.now() + fullMs;
   for (;;) {
@@ -83,9 +83,9 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
 }
 
 /**
- * The ends of the logs that an earlier run has begun, by name. `wanted`: the names of all that are restored. `only`: the one of
- * them; null: the whole cluster is restored. Throws `Failure` if one of these names has a log that is not `from` the same file, or if
- * a cluster that is new to the file has any log.
+ * The tails of the logs that an earlier run has begun, by name. `wanted` has the names of all logs to restore. `only` is the
+ * single log to restore; null: the whole cluster. Throws `Failure` if a wanted name has a log that is not `from` the same file.
+ * On the first run, any log in the cluster is in the way.
  */
 export async function tailsOf(
   timberline: Timberline,
@@ -103,7 +103,7 @@ export async function tailsOf(
   return tails;
 }
 
-/** Throws `Failure` if one of the logs that were restored is not there. `only`: as above. */
+/** Throws `Failure` if a restored log does not exist. `only` is the single log that was restored; null: the whole cluster. */
 export async function assertThere(
   timberline: Timberline,
   names: readonly string[],

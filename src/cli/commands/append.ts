@@ -69,7 +69,7 @@ async function append(
   await answer(command, total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
 }
 
-/** Always in the same batches, so that another run can go on. */
+/** Appends in full batches. They are the same each time, so another run can go on. */
 async function appendFiles(
   inputs: readonly Input[],
   format: InputFormat,
@@ -86,7 +86,7 @@ async function appendFiles(
   let total = nothing;
   try {
     for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), false), target)) {
-      // After a crash nobody can ask this program any more.
+      // Say it now: after a crash the program can't.
       if (total === nothing && next.records !== expected)
         say(`If this is interrupted, go on with:\n  ${again}`);
       total = next;
@@ -104,7 +104,7 @@ async function appendFiles(
   }
 }
 
-/** Sends what has come, without waiting for more. */
+/** Appends what has come, without waiting for more. */
 async function appendLive(
   inputs: readonly Input[],
   format: InputFormat,
@@ -133,7 +133,7 @@ async function appendLive(
   }
 }
 
-/** The command line of this run, with its producer. Without npx, the shell may not find the program. */
+/** The command line of this run, with its id. Without npx, the shell may not find the program. */
 function commandAgain(id: string): string {
   const given = process.argv.slice(2);
   // After `--` there are only files.

@@ -10,7 +10,7 @@ import { duration, type GlobalOptions, name, whole } from "../options.ts";
 import { addYes, answer, onInterrupt, regions, say } from "../output.ts";
 import type { RehearseOptions } from "../rehearse/run.ts";
 
-/** A log that a crash leaves behind is deleted after so long, s. */
+/** The time to live of the log, s. It deletes a log that a crash leaves behind. */
 const ttlS = 600;
 
 interface BenchOptions {
@@ -44,7 +44,7 @@ export function benchCommand(program: Command): void {
     });
 }
 
-/** Deletes the log in any case. */
+/** Measures appends and reads. Always deletes the log. */
 async function bench(log: Log, { time: forMs, writers, size }: BenchOptions): Promise<Result> {
   const stop = new AbortController();
   const release = onInterrupt(() => stop.abort());
@@ -74,7 +74,7 @@ function resultText({ appends, reads }: Result, { writers, size }: BenchOptions)
 
 const usualRegions = "wnam,enam,weur";
 
-/** More writers could use up a day of the free plan, and so stop the account's other objects. */
+/** The default number of writers. More could use up a day of the free plan, and so stop the account's other objects. */
 const usualWriters = 128;
 
 /** `timberline rehearse`: a trial of the real thing, before anything depends on it. */
@@ -113,7 +113,7 @@ function regionList(text: string): readonly Region[] {
   throw new InvalidArgumentError("It is 3, 5 or 7 regions, by commas.");
 }
 
-/** All records stay in memory until they are compared. */
+/** Reads the time of a rehearsal. It is limited, because all records stay in memory until they are compared. */
 function time(text: string): number {
   const ms = duration(text);
   if (ms <= duration("12h")) return ms;

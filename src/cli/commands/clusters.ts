@@ -141,7 +141,7 @@ async function keep(contexts: Contexts, command: Command): Promise<void> {
   await listContexts(contexts, command);
 }
 
-/** Tokens are never shown. */
+/** Lists the contexts, without their tokens. */
 async function listContexts({ current, contexts }: Contexts, command: Command): Promise<void> {
   const listed = Object.entries(contexts).map(([name, { url, cluster = "main", token }]) => ({
     ...{ name, url, cluster },

@@ -39,7 +39,7 @@ export function consumersCommand(program: Command): void {
     .action(remove);
 }
 
-/** What is left to do is counted from the log's tail. */
+/** Lists the consumers, each with the records that are left up to the log's tail. */
 async function list(name: string, _: object, command: Command): Promise<void> {
   const log = connect(command).timberline.log(name);
   const { earliest, tail } = await log.describe();
@@ -70,7 +70,7 @@ async function move(
   command: Command,
 ): Promise<void> {
   const consumer = connect(command).timberline.log(log).consumer(name);
-  // Of a mistyped name this throws that there is no such consumer.
+  // Throws `consumer-not-found` for a mistyped name.
   if (create !== true) await consumer.get();
   await show(command, log, await consumer.move(seq));
 }

@@ -19,7 +19,7 @@ interface CreateOptions extends Sure {
   readonly contentType?: string;
 }
 
-/** `timberline logs`: all about logs but their records. */
+/** `timberline logs`: everything about logs except their records. */
 export function logsCommand(program: Command): void {
   const logs = program.command("logs").description("List, create, change and delete logs.");
   logs
@@ -91,7 +91,7 @@ async function sorted(logs: AsyncIterable<LogDescription>, by: "size" | "change"
   return all.sort((a, b) => rankOf(b) - rankOf(a));
 }
 
-/** Why a log stands where it does. */
+/** The value by which a log was sorted. */
 const reason = ({ bytes, timestamp }: LogDescription, by: "size" | "change"): string =>
   (by === "size" ? size(bytes) : distance(timestamp)).padStart(10);
 
@@ -224,7 +224,7 @@ async function fence(
   await answer(command, changed, () => `${name} has ${has} now.`);
 }
 
-/** A log for people. What is not set is left out. */
+/** A log's description for people. Settings that are not set are left out. */
 function logText(log: LogCreated | LogDescription): string {
   const records = log.tail - log.earliest;
   const range = records === 0 ? "none" : `${records}, from ${log.earliest} to ${log.tail - 1}`;

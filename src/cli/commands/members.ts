@@ -13,7 +13,7 @@ import { Failure } from "../failure.ts";
 import { whole } from "../options.ts";
 import { answer, confirmByName, regionHelp, regions, say, warnOfRegions } from "../output.ts";
 
-/** Between two looks at the status while the members change, ms. */
+/** The pause between two requests for the status while the members change, ms. */
 const pollMs = 500;
 
 /** `timberline members`: the nodes of a cluster, while it serves. */
@@ -50,13 +50,13 @@ export function membersCommand(program: Command): void {
     );
 }
 
-/** Changes the members from those that it sees, and waits until the change is complete. */
+/** Changes the members, based on the current status, and waits until the change is complete. */
 async function change(command: Command, changeOf: (status: ClusterStatus) => MembersChange): Promise<void> {
   const cluster = connect(command).timberline.cluster();
   const status = await cluster.status();
   if (status.accountLimit !== undefined) throw new Failure(healthOf(status).text);
   if (status.configuration === null) throw new Failure("No node answers. `timberline status` shows more.");
-  // So a lost answer can be asked for again, and the members change only once.
+  // With this condition the request can be repeated after a lost answer, and the members change only once.
   const expectedIndex = status.configuration.index;
   const wanted = changeOf(status);
   warnOfRegions(wanted.add?.map(({ region }) => region) ?? []);
@@ -67,7 +67,7 @@ async function change(command: Command, changeOf: (status: ClusterStatus) => Mem
   await answer(command, { configuration: final, added }, () => text);
 }
 
-/** The change goes on by itself, whether this program waits for it or not. */
+/** Waits for the end of a change. The change goes on even if this program ends. */
 async function untilStable(cluster: Cluster, added: readonly number[]): Promise<ClusterConfiguration> {
   const verb = added.length === 1 ? "receives" : "receive";
   const news = added.length === 0 ? "" : ` ${added.map((id) => `Node ${id}`).join(" and ")} ${verb} the log.`;
@@ -99,7 +99,7 @@ export function transferCommand(program: Command): void {
     .argument("<node>", "its number, as `timberline status` shows it", whole(1))
     .action(async (node: number, _: object, command: Command) => {
       const cluster = connect(command).timberline.cluster();
-      // Appends wait during each attempt, so none is made that can't succeed. The token may not allow the status.
+      // Appends wait during each attempt, so a hopeless one is not made. The token may not allow the status.
       const status = await cluster.status().catch(() => null);
       if (status?.members.some(({ id, state }) => id === node && state !== "started"))
         throw new Failure(`Node ${node} is down, so it can't lead. \`timberline status\` shows more.`);
@@ -151,7 +151,7 @@ async function recover(
   await answer(command, recovered, () => text);
 }
 
-/** The newest log is that with the highest last term, and among equals the longest. */
+/** The chosen node, or else the node with the newest log: the highest last term, and then the most entries. */
 function survivorOf({ members }: ClusterStatus, node: number | undefined): ClusterMember {
   const left = members.filter(({ state }) => state === "started");
   const [newest] = left.toSorted(

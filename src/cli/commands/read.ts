@@ -73,7 +73,7 @@ interface TailOptions {
 /** Each page waits this long for the next record, ms. */
 const waitMs = 30_000;
 
-/** `timberline tail`: the newest records, and those to come. */
+/** `timberline tail`: the newest records, and new ones as they come. */
 export function tailCommand(program: Command): void {
   program
     .command("tail")
@@ -106,13 +106,13 @@ async function tail(
   }
 }
 
-/** The records from a place on, and those to come, until the log is closed. An outage may last as long as it likes. */
+/** The records from a place on, and then each new one, until the log is closed. It waits through an outage of any length. */
 export async function* followLines(
   connection: Connection,
   path: string,
   from: Position,
 ): AsyncGenerator<LinesPage> {
-  // The first page has all that was appended before. To wait for more, no replica needs to ask the leader.
+  // The first page has all earlier appends. So later pages need not ask the leader.
   let page = await linesPage(connection, path, { from });
   const patient = new Connection({ ...connection.options, retryForMs: Number.POSITIVE_INFINITY });
   patient.saw(connection.index);

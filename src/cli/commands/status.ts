@@ -106,7 +106,7 @@ interface Check extends Health {
   readonly what: string;
 }
 
-/** How far the server lets the clocks of those that sign tokens be off, ms. */
+/** How far the server lets a token's clock be off, ms. */
 const clockMsMax = 5_000;
 const answerMs = 10_000;
 
@@ -132,7 +132,7 @@ interface Service {
   readonly date: string | null;
 }
 
-/** Asks the cheapest route, because the free plan gives a request 10 ms. Throws if it does not answer, or is something else. */
+/** Asks the cheapest route, because the free plan gives a request 10 ms. Throws unless Timberline answers. */
 async function serviceAt({ target: { url } }: Client): Promise<Service> {
   const health = `${url.replace(/\/+$/, "")}/healthz`;
   const response = await fetch(health, { signal: AbortSignal.timeout(answerMs) }).catch((error: unknown) => {
@@ -154,7 +154,7 @@ function versionCheck(theirs: string, own: string): Check {
   return { what: "version", level: "warning", text };
 }
 
-/** `aheadMs`: how far its clock is ahead. The header has whole seconds. */
+/** Checks this machine's clock. `aheadMs`: how far the server's clock is ahead, by a header with whole seconds. */
 function clockCheck(aheadMs: number): Check {
   if (Math.abs(aheadMs) <= clockMsMax)
     return { what: "clock", level: "well", text: "This machine's clock is right." };
@@ -163,7 +163,7 @@ function clockCheck(aheadMs: number): Check {
   return { what: "clock", level: "warning", text };
 }
 
-/** All times in logs, and the ends of leases and logs, are those of the leader's clock. */
+/** Checks the leader's clock. It decides all times in logs, and when leases and logs end. */
 function* leaderClockCheck({ leader, members }: ClusterStatus, now: number): Generator<Check> {
   const { clock } = members.find(({ id }) => id === leader) ?? {};
   if (clock === undefined) return;
@@ -176,7 +176,7 @@ function* leaderClockCheck({ leader, members }: ClusterStatus, now: number): Gen
   yield { what: "leader", level: isRight ? "well" : "warning", text };
 }
 
-/** If the nodes don't serve, only the status is asked for, because that needs no leader: it must be quick then. */
+/** Checks the token and the nodes. If the nodes don't serve, it asks only for the status, which needs no leader and is quick. */
 async function* clusterChecks({ target: { token }, timberline }: Client): AsyncGenerator<Check> {
   const accepted: Check = { what: "token", level: "well", text: tokenText(token) };
   try {
@@ -209,7 +209,7 @@ function tokenText(token: string | undefined): string {
   return permissions === null ? "It is an admin token: it may do everything." : permissionsText(permissions);
 }
 
-/** Whether subscriptions reach those that they wake. */
+/** Checks that subscriptions reach their webhooks and workers. */
 function wakeCheck(subscriptions: readonly SubscriptionListed[]): Check {
   const having = (wanted: string) =>
     subscriptions.filter(({ status }) => status === wanted).map(({ id }) => id);
@@ -224,7 +224,7 @@ function wakeCheck(subscriptions: readonly SubscriptionListed[]): Check {
   return { what: "wakes", level: "warning", text: text.join(" ") };
 }
 
-/** Two nodes in one region fail together. */
+/** Checks the regions. Two nodes in one region may fail together. */
 function regionCheck({ members }: ClusterStatus): Check {
   const regions = members.map(({ region }) => region);
   const twice = regions.find((region, at) => regions.indexOf(region) !== at);

@@ -13,7 +13,7 @@ export interface Input {
 
 const standardInput: Input = { name: "the input", isFile: false };
 
-/** Files by their paths; `-`, and no file at all: the standard input. */
+/** The inputs at these paths. `-`, or no path at all, is the standard input. */
 export async function inputsOf(paths: readonly string[]): Promise<readonly Input[]> {
   if (paths.length === 0) return [standardInput];
   return Promise.all(
@@ -32,7 +32,7 @@ async function assertFile(path: string): Promise<Stats> {
   return found;
 }
 
-/** Throws `Failure` if what is there can't be read more than once, as the input of a pipe can't. */
+/** Throws `Failure` if the input can be read only once, like a pipe. */
 export async function assertLasting(path: string): Promise<void> {
   if (path !== "-" && (await assertFile(path)).isFile()) return;
   throw new Failure("This reads its input more than once, so it needs a file: write the input to one first.");
@@ -54,14 +54,14 @@ export async function* recordsIn(
   }
 }
 
-/** How many records files have. All of them are checked meanwhile, before the first is sent. */
+/** Counts the records of files. That also checks all of them before the first is sent. */
 export async function countRecords(files: readonly Input[], format: InputFormat): Promise<number> {
   let count = 0;
   for await (const records of recordsIn(files, format)) count += records.length;
   return count;
 }
 
-/** What comes while a batch is under way gathers, and becomes the next one. */
+/** The bytes of an input. What a pipe brings while a batch is under way is gathered for the next batch. */
 function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
   if (input.isFile) return createReadStream(input.name);
   const gathering = new PassThrough({ highWaterMark: BATCH_BYTES_MAX });

@@ -15,7 +15,7 @@ export type ImportFormat = (typeof importFormats)[number];
 export interface Outgoing {
   /** Its JSON, in the form of the API. */
   readonly text: string;
-  /** As the limits count them: with its headers. */
+  /** Its size as the limits count it, with its headers. */
   readonly bytes: number;
 }
 
@@ -28,10 +28,10 @@ const newline = Buffer.from("\n");
 
 const asLines = " With --format lines each line is stored as it is.";
 
-/** A line that `read --json` writes: JSON can take six bytes for one, and there are the headers. */
+/** The longest line that `read --json` writes, bytes. JSON can take six bytes for one, and the line has headers too. */
 export const writtenBytesMax = 8 * RECORD_BYTES_MAX;
 
-/** The records of an input: those that each chunk completes. Throws `Failure` for what can't be a record. */
+/** The records of an input, chunk by chunk. Throws `Failure` for what can't be a record. */
 export async function* recordsOf(
   chunks: AsyncIterable<Buffer>,
   format: InputFormat,
@@ -56,7 +56,7 @@ export function bytesIn(line: string): Buffer {
   return headers?.[lineEnd.name] === lineEnd.none ? bytes : Buffer.concat([bytes, newline]);
 }
 
-/** Text if the bytes are valid UTF-8, otherwise base64. */
+/** A record of text if the bytes are valid UTF-8, or else of base64. */
 function bytesRecord(bytes: Buffer, isTerminated: boolean): Outgoing {
   const content = isUtf8(bytes) ? { data: bytes.toString("utf8") } : { base64: bytes.toString("base64") };
   const headers = isTerminated ? {} : { headers: { [lineEnd.name]: lineEnd.none } };
@@ -69,13 +69,13 @@ function lineRecord({ bytes, isTerminated }: Line): Outgoing {
   return bytesRecord(bytes, isTerminated);
 }
 
-/** The text of the value is kept. */
+/** A record of a JSON value, which keeps its text. */
 function jsonRecord(line: Line): Outgoing {
   parsed(line, asLines);
   return { text: `{"json":${line.bytes}}`, bytes: line.bytes.length };
 }
 
-/** A record without its place and its time: it gets new ones. */
+/** A copy of a record that `read --json` wrote. It gets a new place and a new time. */
 function sameRecord(line: Line): Outgoing {
   const { data, base64, headers } = Object(parsedRecord(line, asLines)) as Readonly<Record<string, unknown>>;
   const text = String(line.bytes);
@@ -109,7 +109,7 @@ function parsed({ bytes, number }: Line, advice: string): unknown {
   return value;
 }
 
-/** The JSON value of a line that is a record. Throws `Failure`, also for a name that is there twice: one value would be lost. */
+/** The JSON value of a line that is a record. Throws `Failure`, also for a repeated name, because one value would be lost. */
 export function parsedRecord(line: Line, advice = ""): unknown {
   const value = parsed(line, advice);
   const text = String(line.bytes);
@@ -160,8 +160,8 @@ export interface Line {
 }
 
 /**
- * The lines of any bytes: those that each chunk completes. It needs memory only for a chunk and the longest line. Throws
- * `Failure` for a line of more than `bytesMax` bytes, before all of it has been read.
+ * Splits bytes into lines, and gives the lines that each chunk completes. It needs memory only for a chunk and the longest line.
+ * Throws `Failure` for a line of more than `bytesMax` bytes, before all of it has been read.
  */
 export async function* linesOf(
   chunks: AsyncIterable<Buffer>,

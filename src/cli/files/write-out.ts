@@ -25,7 +25,7 @@ export async function writeOut(
   else await replace(await realpath(path).catch(() => path), source);
 }
 
-/** Such as a pipe or a device: nothing can take its place. */
+/** Whether a path is a pipe, a device or the like, which no new file may replace. */
 async function isSpecial(path: string): Promise<boolean> {
   const found = await stat(path).catch(() => null);
   return found !== null && !found.isFile();
@@ -33,7 +33,7 @@ async function isSpecial(path: string): Promise<boolean> {
 
 async function replace(path: string, source: Readable): Promise<void> {
   const partial = `${path}.partial`;
-  // A private file stays private. Only a new file gets a mode, so what an interrupted run has left is removed.
+  // A private file stays private. Only a new file gets a mode, so the file of an interrupted run is removed first.
   const mode = (await stat(path).catch(() => null))?.mode;
   await rm(partial, { force: true });
   try {
@@ -58,7 +58,7 @@ export function formatOption(): Option {
     .default("text");
 }
 
-/** Records, which come as lines of NDJSON. On a terminal their control characters are shown, and otherwise they stay as they are. */
+/** The output for records that come as lines of NDJSON. Control characters are made visible only on a terminal. */
 export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
   if (format === "full") return Buffer.concat(lines.flatMap((line) => withPlace(line, isOnTerminal)));
   const bytes = Buffer.concat(

@@ -9,7 +9,9 @@ const notFoundCodes = [10_007, 10_090];
 const requestTimeoutMs = 30_000;
 const namespacesOfPage = 1_000;
 
-/** Analytics come late, and nothing says when they are whole. They count as whole if they stay the same for this time, ms. */
+/**
+ * How long the analytics must stay the same to count as complete, ms. They come late, and nothing says when they are complete.
+ */
 const settledMs = 75_000;
 const analyticsPatienceMs = 450_000;
 
@@ -31,7 +33,7 @@ interface Analytics {
   readonly viewer: { readonly accounts: readonly { readonly invocations: Sums; readonly periodic: Sums }[] };
 }
 
-/** What wrangler has no command for, asked of Cloudflare's API. It only reads. docs/guides/rehearsal.md has the sources. */
+/** Asks Cloudflare's API for what wrangler has no command for. It only reads. docs/guides/rehearsal.md has the sources. */
 export class Account {
   readonly #id: string;
   readonly #headers: Readonly<Record<string, string>>;
@@ -46,7 +48,7 @@ export class Account {
     return (await this.#get<{ readonly subdomain: string }>("subdomain"))?.subdomain ?? null;
   }
 
-  /** Throws unless the answer is certain. */
+  /** Whether the account has this Worker. Throws unless the answer is certain. */
   async hasWorker(name: string): Promise<boolean> {
     return (await this.#get(`services/${name}`)) !== null;
   }
@@ -102,7 +104,7 @@ export class Account {
     return this.#ask(`accounts/${this.#id}/workers/${path}`, {});
   }
 
-  /** Null if Cloudflare says that the thing does not exist. */
+  /** The result of a call; null if Cloudflare says that the thing does not exist. */
   async #ask<T>(path: string, init: RequestInit): Promise<T | null> {
     // Wrangler reads the same variable.
     const base = process.env.CLOUDFLARE_API_BASE_URL ?? "https://api.cloudflare.com/client/v4";

@@ -14,7 +14,7 @@ import { findTool, howToInstall, runTool, type Secrets, type Stage, type TrialWo
 const wranglerTimeoutMs = 300_000;
 const removalAttempts = 3;
 
-/** With these variables wrangler would take another name than the one that it is given. */
+/** The variables that would make wrangler deploy under another name. */
 const renaming = /^(WRANGLER_CI_|CLOUDFLARE_ENV$)/i;
 
 interface Login {
@@ -108,7 +108,7 @@ export class CloudflareStage implements Stage {
     return `npx wrangler delete --name ${this.name}`;
   }
 
-  /** The token of a login expires, so each use asks wrangler for it again. */
+  /** The account with a fresh token. The token of a login expires, so each use asks wrangler again. */
   async #account(): Promise<Account> {
     const printed = await this.#wrangler("auth", "token", "--json");
     const { token, key, email } = credentialsIn(printed);
@@ -154,7 +154,7 @@ export class CloudflareStage implements Stage {
   }
 }
 
-/** The error of `JSON.parse` would quote the token. */
+/** Parses wrangler's credentials. The error of `JSON.parse` is hidden, because it would quote the token. */
 function credentialsIn(printed: string): {
   readonly token?: string;
   readonly key: string;

@@ -11,7 +11,7 @@ import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-lo
 import { publicSuite } from "./suite.ts";
 import { failover, latencies, roundTrips, statusOf, throughput, wake } from "./timings.ts";
 
-/** A new address at workers.dev takes a while until it leads to its Worker, ms. */
+/** How long a new address at workers.dev may take to reach its Worker, ms. */
 const readyPatienceMs = 180_000;
 const readyPollMs = 1_000;
 /** A step hangs if it takes this much longer than the steady load, ms. */
@@ -53,7 +53,10 @@ export async function rehearse(plan: Plan, setting: Setting): Promise<readonly F
   return findings.map((one) => ({ ...one, result: secrets.hide(one.result).replaceAll(/\s+/g, " ") }));
 }
 
-/** The steady load is first, so that the bill has almost nothing else. The heaviest step is last, because it may use up a free plan. */
+/**
+ * The steps in their order. The steady load is first, so that the bill has almost nothing else. The heaviest step is last,
+ * because it may use up a free plan.
+ */
 function stepsOf({ stage, directory }: Setting): Readonly<Record<string, Step>> {
   return {
     "writers and tails": steadyLoad,
@@ -87,7 +90,7 @@ async function start(plan: Plan, { stage, secrets, signal }: Setting): Promise<T
   }
 }
 
-/** All that a step has begun ends with it. */
+/** Runs one step. Everything that the step has begun ends with it. */
 async function take(what: string, step: Step, trial: Trial): Promise<readonly Finding[]> {
   const over = new AbortController();
   const limitMs = trial.time + stepPatienceMs;

@@ -72,7 +72,7 @@ class Interruption {
     process.stderr.on("error", () => undefined);
   }
 
-  /** From now on they only abort the signal, also a second time: `npx` passes on a Ctrl-C that this program has got already. */
+  /** From now on an interruption only aborts the returned signal. A second one does too, because `npx` passes Ctrl-C on again. */
   defer(): AbortSignal {
     this.#stop = new AbortController();
     return this.#stop.signal;
@@ -125,7 +125,7 @@ export class LocalStage implements Stage {
 /** The work of one node for the whole public suite and the short steps: a local count, rounded up. */
 const restOfNode = { requests: 6_000, rows: 9_000 };
 
-/** The time of all steps but the steady load, ms. */
+/** The time of all steps except the steady load, ms. */
 const restMs = 900_000;
 
 /** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */

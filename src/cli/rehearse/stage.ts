@@ -31,7 +31,7 @@ export interface TrialWorker {
 
 /** Where the trial Worker runs: at Cloudflare, or on this machine. */
 export interface Stage {
-  /** For the report. */
+  /** The stage's name in the report. */
   readonly title: string;
   /** Starts the Worker, and returns its address. */
   open(worker: TrialWorker, signal: AbortSignal): Promise<string>;
@@ -50,7 +50,7 @@ export interface Trial extends Plan {
   readonly signal: AbortSignal;
 }
 
-/** A line of the report. A speed is only `measured`: whether it is enough is for the reader to say. */
+/** A line of the report. A speed is only `measured`: the reader decides whether it is enough. */
 export interface Finding {
   readonly what: string;
   readonly verdict: "measured" | "passed" | "failed" | "not run";
@@ -109,7 +109,7 @@ interface RunOptions {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
-  /** Ctrl-C in the terminal does not reach it. */
+  /** Keeps the terminal's Ctrl-C from the tool. */
   readonly detached?: boolean;
 }
 

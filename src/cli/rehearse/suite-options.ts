@@ -1,4 +1,4 @@
-/** Longer than a long poll waits at our server, ms. */
+/** How long the suite waits for a long poll, ms: longer than the server does. */
 const longPollTimeoutMs = 25_000;
 
 /**

@@ -15,9 +15,9 @@ const hibernatedMs = 20_000;
 /** A cluster that is still awake after this time without a request would be billed without end, ms. */
 const sleepPatienceMs = 60_000;
 const resetsMax = 5;
-/** The appends of a writer at each level of load. A number, not a time, so that the price is known before. */
+/** The appends of each writer at each level of load. It is a number and not a time, so that the price is known before. */
 const appendsOfWriter = 10;
-/** The leader counts as full if twice the writers get less than this times the appends. */
+/** The leader counts as full if twice the writers raise the rate by less than this factor. */
 const growthMin = 1.2;
 
 const actNames: Readonly<Record<Act, string>> = {
@@ -26,7 +26,7 @@ const actNames: Readonly<Record<Act, string>> = {
   local: "local read",
 };
 
-/** From a probe in each region to each node. */
+/** Measures the round trips from a probe in each region to each node. */
 export async function roundTrips(trial: Trial): Promise<readonly Finding[]> {
   const { members } = await statusOf(trial);
   const findings: Finding[] = [];
@@ -39,7 +39,7 @@ export async function roundTrips(trial: Trial): Promise<readonly Finding[]> {
   return findings;
 }
 
-/** Appends and reads, from this machine and from each region. */
+/** Measures appends and reads, from this machine and from each region. */
 export async function latencies(trial: Trial): Promise<readonly Finding[]> {
   const log = trial.client.log(probedLog);
   const findings: Finding[] = [];
@@ -58,7 +58,10 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
   return findings;
 }
 
-/** The cluster must fall asleep. A probe wakes it, so that no new connection from this machine is part of the time. */
+/**
+ * Waits until the cluster is asleep, and measures a wake. A probe wakes it, so that the time includes no new connection from
+ * here.
+ */
 export async function wake(trial: Trial): Promise<readonly Finding[]> {
   const what = "wake from sleep";
   const { region } = await leaderOf(trial);
@@ -109,7 +112,7 @@ const levelsUpTo = (writers: number): readonly number[] =>
 export const throughputAppends = ({ writers }: Plan): number =>
   levelsUpTo(writers).reduce((sum, level) => sum + level * appendsOfWriter, 0);
 
-/** Single appends, by more and more writers. */
+/** Measures single appends, with more and more writers. */
 export async function throughput({ client, writers: most, signal }: Trial): Promise<readonly Finding[]> {
   const log = client.log("throughput");
   await log.create({}, { signal });
@@ -153,7 +156,7 @@ async function leaderOf(trial: Trial): Promise<ClusterMember> {
 const probe = async (trial: Trial, what: ProbeOrder): Promise<number> =>
   Number(await order(trial, trialPaths.probe, what));
 
-/** Asks the trial Worker, once: a reset that is sent again would hit the next life of the node. */
+/** Asks the trial Worker, once: a repeated reset would hit the node's next instance. */
 async function order({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
   const response = await fetch(`${url}${path}`, {
     method: "POST",
