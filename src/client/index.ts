@@ -26,7 +26,7 @@ export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
 export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
-export type { Forked, ForkOptions, Log, LogChanged } from "./log.ts";
+export type { ForkOptions, Log, LogChanged } from "./log.ts";
 export type { LogCreated, LogDescription, LogSettings, Retention } from "./log-description.ts";
 export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";

@@ -21,7 +21,6 @@ import {
   readRecords,
   wirePage,
 } from "./reading.ts";
-import { offsetOf, seqOf } from "./subscription.ts";
 import { Tail, type TailOptions } from "./tailing.ts";
 
 /** The state of a log after a change. */
@@ -145,8 +144,9 @@ export class Log<In = unknown, Out = In> {
    * Makes the log `name`, which begins with this log's records. They are not copied.
    * @example await log.fork("orders-trial", { until: 100 });
    */
-  fork(name: string, options: ForkOptions = {}): Promise<Forked> {
-    return forkLog(this.#connection, this.name, name, options);
+  fork(name: string, { until, signal }: ForkOptions = {}): Promise<LogCreated> {
+    const [path, json] = [`logs/${encodeURIComponent(name)}`, { fork: { source: this.name, until } }];
+    return ask(this.#connection, { method: "PUT", path, json, signal, isRepeatable: true });
   }
 
   /**
@@ -242,36 +242,4 @@ export interface ForkOptions {
   readonly until?: number;
   /** Aborts the request. The fork may be made all the same. */
   readonly signal?: AbortSignal | undefined;
-}
-
-/** The answer to a fork. */
-export interface Forked {
-  /** False if this fork existed already. */
-  readonly created: boolean;
-  /** Its next sequence number. */
-  readonly tail: number;
-}
-
-/** Makes the log `name` as a fork of `source`, by the Durable Streams protocol (§4.2). */
-function forkLog(
-  connection: Connection,
-  source: string,
-  name: string,
-  { until, signal }: ForkOptions,
-): Promise<Forked> {
-  const pathOf = (log: string): string => `stream/${encodeURIComponent(log)}`;
-  const call = {
-    method: "PUT",
-    path: pathOf(name),
-    headers: {
-      "Stream-Forked-From": new URL(connection.url(pathOf(source))).pathname,
-      ...(until === undefined ? {} : { "Stream-Fork-Offset": offsetOf(until) }),
-    },
-    signal,
-    isRepeatable: true,
-  };
-  return connection.request(call, ({ status, headers }) => ({
-    created: status === 201,
-    tail: seqOf(headers.get("Stream-Next-Offset") ?? ""),
-  }));
 }

@@ -126,14 +126,15 @@ function decideExisting(command: CreateCommand, life: Life, view: LogView, now: 
   if (isIncomplete(life)) return refuse({ reason: "log-incomplete" });
   const { state } = life;
   const tail = view.tail(life.id);
-  const there = { kind: "created", fresh: false, tail: tail.seq, state } as const;
+  const end = { tail: tail.seq, bytes: tail.bytes - state.trimmedBytes, timestamp: tail.timestamp };
+  const there = { kind: "created", fresh: false, ...end, state } as const;
   if (command.existing === "keep") return answer(there);
   if (command.existing === "match")
     return isAsAsked(command, state) ? answer(there) : refuse({ reason: "log-exists" });
   const change = Object.fromEntries(command.sets.map((name) => [name, command.settings[name]]));
   if (command.sets.every((name) => isSame(command.settings[name], state[name]))) return answer(there);
   const entry = alteration({ life, tail, view, now }, change);
-  return propose(entry, () => ({ ...there, state: entry.state }));
+  return propose(entry, () => ({ ...there, timestamp: entry.timestamp, state: entry.state }));
 }
 
 /** Whether two bounds of the same kind are the same. */
@@ -205,5 +206,6 @@ function begin({ name, batch, closed }: CreateCommand, fresh: LogState): Decisio
   const state = { ...fresh, closed };
   const entry: CreateEntry = { kind: "create", name, start, bytes: 0, timestamp, state, batch };
   const tail = toSeq(start + (batch?.count ?? 0));
-  return propose(entry, () => ({ kind: "created", fresh: true, tail, state }));
+  const bytes = batch?.records.length ?? 0;
+  return propose(entry, () => ({ kind: "created", fresh: true, tail, bytes, timestamp, state }));
 }

@@ -42,6 +42,10 @@ export interface Created {
   /** Whether this command created the log; false if it existed already. */
   readonly fresh: boolean;
   readonly tail: Seq;
+  /** Bytes of the batches that are not trimmed, without those of a fork's source. */
+  readonly bytes: number;
+  /** Timestamp of the log's last entry, ms since the epoch. */
+  readonly timestamp: number;
   readonly state: LogState;
 }
 

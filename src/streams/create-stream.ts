@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import { authorize } from "../http/auth/auth.ts";
+import { assertMayFork, authorize } from "../http/auth/auth.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
 import { errorResponses, problemContent } from "../http/openapi.ts";
 import { naturalParameter } from "../http/parameters.ts";
@@ -87,12 +87,12 @@ export const createRoute: Route = {
 /** `PUT`: creates a stream, or a fork of one, unless it exists with these settings (§4.2, §5.1). */
 export async function create(c: Context<AppEnv>, api: Api): Promise<Response> {
   const name = streamName(c);
-  await authorize(c, "admin", name);
+  const grant = await authorize(c, "admin", name);
   const headers = validatedHeaders(c, createHeaders);
   const expiry = expiryOf(headers);
   const wish = forkWishOf(headers, (path) => sourceName(c, path));
   const contentType = contentTypeOf(c.req.raw.headers);
-  if (wish !== null) await authorize(c, "read", wish.sourceName);
+  if (wish !== null) assertMayFork(c, grant, wish.sourceName);
   const body = await readMessages(c.req.raw);
   const visit = await visitStreams(c, api);
   const { records, fork, ...begun } =

@@ -37,7 +37,7 @@ describe("logs", () => {
       retention: { ageMs: 129_600_000, bytes: null, records: null },
     });
     await program.pipe("1\n2\n3\n", "append", "a/1");
-    expect(await jsonOf("logs", "fork", "a/1", "a/2", "--until", "2")).toEqual({
+    expect(await jsonOf("logs", "fork", "a/1", "a/2", "--until", "2")).toMatchObject({
       name: "a/2",
       created: true,
       tail: 2,

@@ -24,12 +24,12 @@ const appended = {
 /** A client whose requests get these answers in turn, and the requests. */
 function clientOf(answers: readonly Answer[], options: Partial<TimberlineOptions> = {}) {
   const left = [...answers];
-  const requests: { readonly url: string; readonly headers: Headers }[] = [];
+  const requests: { readonly url: string; readonly headers: Headers; readonly body: unknown }[] = [];
   const timberline = new Timberline({
     url: "https://log.test/below/",
     ...options,
     fetch: async (url, init) => {
-      requests.push({ url, headers: new Headers(init.headers) });
+      requests.push({ url, headers: new Headers(init.headers), body: init.body });
       const answer = left.shift();
       if (answer === undefined) throw new Error("one request too many");
       if (answer instanceof Error) throw answer;
@@ -208,16 +208,11 @@ describe("a request", () => {
     expect(other.requests[0]?.url).toBe("https://log.test/below/v1/clusters/eu/logs/orders/records?from=-2");
   });
 
-  it("for a fork names its source by the path that it has there", async () => {
-    const { log, requests } = clientOf([
-      new Response("", {
-        status: 201,
-        headers: { "Stream-Next-Offset": "0000000000000007_0000000000000000" },
-      }),
-    ]);
-    expect(await log.fork("a/b")).toEqual({ created: true, tail: 7 });
-    expect(requests[0]?.url).toBe("https://log.test/below/v1/stream/a%2Fb");
-    expect(requests[0]?.headers.get("Stream-Forked-From")).toBe("/below/v1/stream/orders");
+  it("for a fork goes to the new log, and names the source", async () => {
+    const { log, requests } = clientOf([Response.json({ created: true, tail: 7 }, { status: 201 })]);
+    expect(await log.fork("a/b", { until: 7 })).toEqual({ created: true, tail: 7 });
+    expect(requests[0]?.url).toBe("https://log.test/below/v1/logs/a%2Fb");
+    expect(requests[0]?.body).toBe('{"fork":{"source":"orders","until":7}}');
   });
 
   it("that changes something is not sent again after a lost answer if it has another effect twice", async () => {

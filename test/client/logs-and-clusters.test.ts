@@ -24,15 +24,15 @@ describe("logs", () => {
     const source = client.log("fork/source");
     await source.create({ contentType: "application/json" });
     await source.append([{ json: 1 }, { json: 2 }]);
-    expect(await source.fork("fork/a", { until: 1 })).toEqual({ created: true, tail: 1 });
-    expect(await source.fork("fork/a", { until: 1 })).toEqual({ created: false, tail: 1 });
-    expect(await source.fork("fork/b")).toEqual({ created: true, tail: 2 });
+    expect(await source.fork("fork/a", { until: 1 })).toMatchObject({ created: true, tail: 1 });
+    expect(await source.fork("fork/a", { until: 1 })).toMatchObject({ created: false, tail: 1 });
+    expect(await source.fork("fork/b")).toMatchObject({ created: true, tail: 2 });
     const fork = client.log("fork/a");
     await fork.append({ json: "own" });
     expect((await fork.page()).records.map(({ json }) => json)).toEqual([1, "own"]);
     expect(await fork.describe()).toMatchObject({
       contentType: "application/json",
-      fork: { source: "fork/source", start: 1 },
+      fork: { source: "fork/source", until: 1 },
     });
     const forks = await Array.fromAsync(client.logs({ forksOf: "fork/source" }));
     expect(forks.map(({ name }) => name)).toEqual(["fork/a", "fork/b"]);
@@ -44,7 +44,7 @@ describe("logs", () => {
     await expect(missing).rejects.toMatchObject({ problem: { kind: "source-not-found" } });
     await client.log("fork/short").create();
     const beyond = client.log("fork/short").fork("fork/d", { until: 5 });
-    await expect(beyond).rejects.toMatchObject({ problem: { kind: "invalid-request" } });
+    await expect(beyond).rejects.toMatchObject({ problem: { kind: "beyond-tail", tail: 0 } });
   });
 });
 

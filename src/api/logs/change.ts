@@ -14,16 +14,12 @@ import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";
 import { type Api, carryOut, visit } from "../../routing/visit.ts";
-
-const position = z.int().min(0);
+import { logOutput } from "./schemas.ts";
 
 export const changedOutput = z
   .object({
-    earliest: position.openapi({ description: "The first record that is not trimmed." }),
-    tail: position.openapi({ description: "The next sequence number." }),
-    closed: z.boolean().openapi({ description: "It is sealed for ever." }),
-    fencing_token: z.string().nullable().openapi({ description: "An append with another token is refused." }),
-    duplicate: z.boolean().openapi({ description: "The producer had closed the log already." }),
+    ...logOutput.pick({ earliest: true, tail: true, closed: true, fencing_token: true }).shape,
+    duplicate: z.boolean().describe("The producer had closed the log already."),
   })
   .openapi("LogChanged", {
     example: { earliest: 1, tail: 2, closed: false, fencing_token: null, duplicate: false },

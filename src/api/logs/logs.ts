@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import { assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts";
+import { assertAllowed, assertMayFork, authenticate, type Grant } from "../../http/auth/auth.ts";
 import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
@@ -20,6 +20,7 @@ import { clusterNameIn, type Scope } from "../../http/scope.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";
+import type { Created } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import {
   type Api,
@@ -31,7 +32,15 @@ import {
   visit,
 } from "../../routing/visit.ts";
 import type { Description, Logs, LogsQuery } from "../../transport/protocol.ts";
-import { createdOutput, logExample, logInput, logOf, logOutput, settingsOf, stateOf } from "./schemas.ts";
+import {
+  createdOutput,
+  type LogInput,
+  logExample,
+  logInput,
+  logOf,
+  logOutput,
+  settingsOf,
+} from "./schemas.ts";
 
 const json = { content: { "application/json": { schema: createdOutput } } };
 
@@ -45,10 +54,22 @@ export function createRoute(routes: Routes, api: Api, scope: Scope): void {
       operationId: `createLog${scope.suffix}`,
       summary: "Create a log, or set its retention or archive rule",
       description:
-        "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice.",
+        "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice. With `fork`, an existing log must be this same fork (`log-exists`).",
       tags: ["logs"],
       allows: "admin",
-      problems: ["log-gone", "log-incomplete", "storage-full", "quota-exceeded"],
+      problems: [
+        "log-exists",
+        "log-gone",
+        "log-incomplete",
+        "source-not-found",
+        "source-gone",
+        "content-type-mismatch",
+        "beyond-tail",
+        "trimmed",
+        "fork-too-deep",
+        "storage-full",
+        "quota-exceeded",
+      ],
       params: logParams(scope),
       query: z.strictObject(deadlineQuery),
       body: logInput.optional(),
@@ -58,26 +79,29 @@ export function createRoute(routes: Routes, api: Api, scope: Scope): void {
         ...errorResponses,
       },
     },
-    (c, { params, query, body }) => create(c, api, params.log, query.timeout_ms, body ?? {}),
+    async (c, { params: { log: name }, query, body = {}, grant }) => {
+      if (body.fork !== undefined) assertMayFork(c, grant, body.fork.source);
+      if (body.expires_at !== undefined && body.expires_at <= api.world.now())
+        throw invalidBody([
+          { path: ["expires_at"], message: "is over: it is ms since the epoch, in the future" },
+        ]);
+      const outcome = await create(await visit(c, api, query.timeout_ms), name, body);
+      return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
+    },
   );
 }
 
-async function create(
-  c: Context<AppEnv>,
-  api: Api,
-  name: string,
-  timeoutMs: number,
-  input: z.infer<typeof logInput>,
-): Promise<Response> {
-  if (input.expires_at !== undefined && input.expires_at <= api.world.now())
-    throw invalidBody([
-      { path: ["expires_at"], message: "is over: it is ms since the epoch, in the future" },
-    ]);
+async function create(at: Visit, name: string, input: LogInput): Promise<Created> {
+  const { source, until = null } = input.fork ?? {};
+  const fork = source === undefined ? null : { sourceName: source, anchor: until, subOffset: 0, at: null };
   const sets = (["retention", "archive"] as const).filter((setting) => input[setting] !== undefined);
-  const existing = sets.length === 0 ? "keep" : "set";
-  const command = createCommand(name, { settings: settingsOf(input), existing, sets });
-  const { tail, fresh, state } = await carryOut(await visit(c, api, timeoutMs), command);
-  return c.json({ name, tail, created: fresh, ...stateOf(state) }, fresh ? 201 : 200);
+  const wanted = { settings: settingsOf(input), fork, sets };
+  if (fork !== null) {
+    // Another log of this name is refused, before any of its settings change.
+    const outcome = await carryOut(at, createCommand(name, { ...wanted, existing: "match" }));
+    if (outcome.fresh || sets.length === 0) return outcome;
+  }
+  return carryOut(at, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
 }
 
 const headers = {

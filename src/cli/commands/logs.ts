@@ -164,7 +164,7 @@ async function fork(
   const text = forked.created
     ? `${name} begins with the ${forked.tail} records of ${source}.`
     : `${name} is this fork already. It ends at ${forked.tail}.`;
-  await answer(command, { name, ...forked }, () => text);
+  await answer(command, forked, () => text);
 }
 
 /** The commands below `timberline logs` that change a log. */
@@ -225,25 +225,25 @@ async function fence(
 }
 
 /** A log's description for people. Settings that are not set are left out. */
-function logText(log: LogCreated | LogDescription): string {
+function logText(log: LogDescription): string {
   const records = log.tail - log.earliest;
   const range = records === 0 ? "none" : `${records}, from ${log.earliest} to ${log.tail - 1}`;
   const facts = {
     log: log.name,
-    records: "bytes" in log ? `${range} (${size(log.bytes)})` : range,
+    records: `${range} (${size(log.bytes)})`,
     created: time(log.createdAt),
-    changed: "timestamp" in log ? time(log.timestamp) : null,
+    changed: time(log.timestamp),
     restored:
-      "restored" in log && log.restored?.whole === false
+      log.restored?.whole === false
         ? "not whole yet: it takes no records. Run the same restore or import again, or delete it"
         : null,
     closed: log.closed ? "yes: no more records will come" : null,
     keeps: retentionText(log.retention),
     archives: archiveText(log.archive),
-    archived: log.archived > (log.fork?.start ?? log.earliest) ? `records before ${log.archived}` : null,
+    archived: log.archived > (log.fork?.until ?? log.earliest) ? `records before ${log.archived}` : null,
     type: log.contentType,
     "fencing token": log.fencingToken,
-    "fork of": log.fork && `${log.fork.source}, up to ${log.fork.start}`,
+    "fork of": log.fork && `${log.fork.source}, up to ${log.fork.until}`,
     expires: log.expiresAt && time(log.expiresAt),
     "time to live": log.ttlS && `${exactSpan(log.ttlS * 1_000)} after its last use`,
   };

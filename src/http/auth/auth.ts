@@ -49,6 +49,11 @@ export function assertAllowed(grant: Grant, action: Action, cluster: string, log
     throw new Problem("forbidden", limitOf(grant, action, cluster, log));
 }
 
+/** A fork shows its source's records, so its maker must be allowed to read them. Throws the problem `forbidden`. */
+export function assertMayFork(c: Context<AppEnv>, grant: Grant, source: string): void {
+  assertAllowed(grant, "read", clusterNameIn(c), source);
+}
+
 /** For a place that the caller is not to learn more about. */
 export function forbidden(action: Action): Problem {
   return new Problem("forbidden", `The token does not allow "${action}" here.`);

@@ -163,7 +163,7 @@ function Forks({ of: log }: { readonly of: LogDescription }) {
 }
 
 function Start({ of: { fork } }: { readonly of: LogDescription }) {
-  return fork && <span class="soft">has its own records from {fork.start.toLocaleString("en")}</span>;
+  return fork && <span class="soft">has its own records from {fork.until.toLocaleString("en")}</span>;
 }
 
 async function relativesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<Relatives> {

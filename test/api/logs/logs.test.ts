@@ -54,6 +54,20 @@ describe("a log", () => {
     }
   });
 
+  test("has one shape: after a PUT, alone, and in a list", async () => {
+    const expectOneShape = async (body: object) => {
+      api.nodes.clock += 10;
+      const { created: _, ...log } = (await api.sendJson("PUT", "/v1/logs/a", body)).json;
+      expect((await api.send("GET", "/v1/logs/a")).json).toEqual(log);
+      expect((await api.send("GET", "/v1/logs")).json.logs).toEqual([log]);
+    };
+    await expectOneShape({});
+    for (const data of ["x", "yy"]) await api.appendRecords("a", { data });
+    await api.sendJson("POST", "/v1/logs/a/trim", { before: 1 });
+    await expectOneShape({});
+    await expectOneShape({ retention: { records: 5 } });
+  });
+
   test("is gone once deleted, and goes on where it ended", async () => {
     await api.send("PUT", "/v1/logs/a");
     await api.appendRecords("a", { data: "x" });
@@ -134,14 +148,13 @@ describe("a log with forks", () => {
   beforeEach(async () => {
     await api.send("PUT", "/v1/logs/a");
     await api.appendRecords("a", { data: "0" }, { data: "1" });
-    const fork = { sourceName: "a", anchor: 1, subOffset: 0, at: null };
-    await api.command(createCommand("b", { fork }));
+    await api.sendJson("PUT", "/v1/logs/b", { fork: { source: "a", until: 1 } });
   });
 
   test("is shown as their source, and read through them", async () => {
     await api.appendRecords("b", { data: "other" });
     expect((await api.send("GET", "/v1/logs/b")).json).toMatchObject({
-      fork: { source: "a", start: 1 },
+      fork: { source: "a", until: 1 },
       earliest: 0,
       tail: 2,
     });
