@@ -6,17 +6,17 @@ tests:
   - name: a cluster that works sets off nothing, also while it sleeps
     interval: 1m
     input_series:
-      - { series: 'timberline_member_up{cluster="main",node="1",region="weur"}', values: "1x60" }
-      - { series: 'timberline_member_up{cluster="main",node="2",region="enam"}', values: "1x60" }
-      - { series: 'timberline_member_up{cluster="main",node="3",region="wnam"}', values: "1x60" }
-      - { series: 'timberline_member_leader{cluster="main",node="1",region="weur"}', values: "1x60" }
-      - { series: 'timberline_member_leader{cluster="main",node="2",region="enam"}', values: "0x60" }
-      - { series: 'timberline_member_leader_changes_total{cluster="main",node="2",region="enam"}', values: "0x20 1x40" }
-      - { series: 'timberline_member_lag_entries{cluster="main",node="2",region="enam"}', values: "3x60" }
-      - { series: 'timberline_member_storage_bytes{cluster="main",node="1",region="weur"}', values: "5000000000x60" }
-      - { series: 'timberline_member_storage_limit_bytes{cluster="main",node="1",region="weur"}', values: "10000000000x60" }
-      - { series: 'timberline_member_storage_full{cluster="main",node="1",region="weur"}', values: "0x60" }
-      - { series: 'timberline_member_archive_failures_total{cluster="main",node="1",region="weur"}', values: "0x20 3x40" }
+      - { series: 'timberline_node_up{cluster="main",node="1",region="weur"}', values: "1x60" }
+      - { series: 'timberline_node_up{cluster="main",node="2",region="enam"}', values: "1x60" }
+      - { series: 'timberline_node_up{cluster="main",node="3",region="wnam"}', values: "1x60" }
+      - { series: 'timberline_node_leader{cluster="main",node="1",region="weur"}', values: "1x60" }
+      - { series: 'timberline_node_leader{cluster="main",node="2",region="enam"}', values: "0x60" }
+      - { series: 'timberline_node_leader_changes_total{cluster="main",node="2",region="enam"}', values: "0x20 1x40" }
+      - { series: 'timberline_node_lag_entries{cluster="main",node="2",region="enam"}', values: "3x60" }
+      - { series: 'timberline_node_storage_bytes{cluster="main",node="1",region="weur"}', values: "5000000000x60" }
+      - { series: 'timberline_node_storage_limit_bytes{cluster="main",node="1",region="weur"}', values: "10000000000x60" }
+      - { series: 'timberline_node_storage_full{cluster="main",node="1",region="weur"}', values: "0x60" }
+      - { series: 'timberline_node_archive_failures_total{cluster="main",node="1",region="weur"}', values: "0x20 3x40" }
       - { series: 'timberline_subscription_failing_since_timestamp_seconds{cluster="main",subscription="mail"}', values: "_x42 2520x8" }
       - { series: 'timberline_subscription_waiting_since_timestamp_seconds{cluster="main",subscription="bills"}', values: "0+60x60" }
       - { series: 'timberline_consumer_lag_records{cluster="main",log="orders",consumer="slow"}', values: "900x60" }
@@ -45,13 +45,13 @@ tests:
   - name: two of three nodes are lost, and the third leads no more
     interval: 1m
     input_series:
-      - { series: 'timberline_member_up{cluster="main",node="1",region="weur"}', values: "1x5 0x20" }
-      - { series: 'timberline_member_up{cluster="main",node="2",region="enam"}', values: "1x5 0x20" }
-      - { series: 'timberline_member_up{cluster="main",node="3",region="wnam"}', values: "1x25" }
-      - { series: 'timberline_member_leader{cluster="main",node="1",region="weur"}', values: "1x5 stale" }
-      - { series: 'timberline_member_leader{cluster="main",node="3",region="wnam"}', values: "0x25" }
-      - { series: 'timberline_member_up{cluster="other",node="1",region="weur"}', values: "1x25" }
-      - { series: 'timberline_member_leader{cluster="other",node="1",region="weur"}', values: "1x25" }
+      - { series: 'timberline_node_up{cluster="main",node="1",region="weur"}', values: "1x5 0x20" }
+      - { series: 'timberline_node_up{cluster="main",node="2",region="enam"}', values: "1x5 0x20" }
+      - { series: 'timberline_node_up{cluster="main",node="3",region="wnam"}', values: "1x25" }
+      - { series: 'timberline_node_leader{cluster="main",node="1",region="weur"}', values: "1x5 stale" }
+      - { series: 'timberline_node_leader{cluster="main",node="3",region="wnam"}', values: "0x25" }
+      - { series: 'timberline_node_up{cluster="other",node="1",region="weur"}', values: "1x25" }
+      - { series: 'timberline_node_leader{cluster="other",node="1",region="weur"}', values: "1x25" }
     alert_rule_test:
       - { eval_time: 5m, alertname: TimberlineNoLeader }
       - eval_time: 8m
@@ -76,10 +76,10 @@ tests:
   - name: a link is broken between nodes that work; calls to a dead node are no news
     interval: 1m
     input_series:
-      - { series: 'timberline_member_up{cluster="main",node="2",region="enam"}', values: "1x40" }
-      - { series: 'timberline_member_up{cluster="main",node="3",region="wnam"}', values: "0x40" }
-      - { series: 'timberline_member_peer_call_failures_total{cluster="main",node="1",region="weur",peer="2"}', values: "0+10x40" }
-      - { series: 'timberline_member_peer_call_failures_total{cluster="main",node="1",region="weur",peer="3"}', values: "0+10x40" }
+      - { series: 'timberline_node_up{cluster="main",node="2",region="enam"}', values: "1x40" }
+      - { series: 'timberline_node_up{cluster="main",node="3",region="wnam"}', values: "0x40" }
+      - { series: 'timberline_node_peer_call_failures_total{cluster="main",node="1",region="weur",peer="2"}', values: "0+10x40" }
+      - { series: 'timberline_node_peer_call_failures_total{cluster="main",node="1",region="weur",peer="3"}', values: "0+10x40" }
     alert_rule_test:
       - eval_time: 30m
         alertname: TimberlineBrokenLink
@@ -92,15 +92,15 @@ tests:
   - name: appends are slow and refused, and the storage is almost full
     interval: 1m
     input_series:
-      - { series: 'timberline_member_up{cluster="main",node="1",region="weur"}', values: "1x40" }
-      - { series: 'timberline_member_append_duration_seconds_bucket{cluster="main",node="1",region="weur",le="1"}', values: "0+50x40" }
-      - { series: 'timberline_member_append_duration_seconds_bucket{cluster="main",node="1",region="weur",le="2.5"}', values: "0+100x40" }
-      - { series: 'timberline_member_append_duration_seconds_bucket{cluster="main",node="1",region="weur",le="+Inf"}', values: "0+100x40" }
-      - { series: 'timberline_member_failures_total{cluster="main",node="1",region="weur",reason="busy"}', values: "0+60x40" }
-      - { series: 'timberline_member_failures_total{cluster="main",node="1",region="weur",reason="not-leader"}', values: "0+60x40" }
-      - { series: 'timberline_member_storage_bytes{cluster="main",node="1",region="weur"}', values: "9600000000x40" }
-      - { series: 'timberline_member_storage_full{cluster="main",node="1",region="weur"}', values: "0x20 1x20" }
-      - { series: 'timberline_member_storage_limit_bytes{cluster="main",node="1",region="weur"}', values: "10000000000x40" }
+      - { series: 'timberline_node_up{cluster="main",node="1",region="weur"}', values: "1x40" }
+      - { series: 'timberline_node_append_duration_seconds_bucket{cluster="main",node="1",region="weur",le="1"}', values: "0+50x40" }
+      - { series: 'timberline_node_append_duration_seconds_bucket{cluster="main",node="1",region="weur",le="2.5"}', values: "0+100x40" }
+      - { series: 'timberline_node_append_duration_seconds_bucket{cluster="main",node="1",region="weur",le="+Inf"}', values: "0+100x40" }
+      - { series: 'timberline_node_failures_total{cluster="main",node="1",region="weur",reason="busy"}', values: "0+60x40" }
+      - { series: 'timberline_node_failures_total{cluster="main",node="1",region="weur",reason="not-leader"}', values: "0+60x40" }
+      - { series: 'timberline_node_storage_bytes{cluster="main",node="1",region="weur"}', values: "9600000000x40" }
+      - { series: 'timberline_node_storage_full{cluster="main",node="1",region="weur"}', values: "0x20 1x20" }
+      - { series: 'timberline_node_storage_limit_bytes{cluster="main",node="1",region="weur"}', values: "10000000000x40" }
     alert_rule_test:
       - eval_time: 30m
         alertname: TimberlineSlowAppends
@@ -135,7 +135,7 @@ tests:
   - name: a damaged row is not replaced
     interval: 1m
     input_series:
-      - { series: 'timberline_member_damaged_rows{cluster="main",node="1",region="weur"}', values: "0x5 1x5 0x5 2x20" }
+      - { series: 'timberline_node_damaged_rows{cluster="main",node="1",region="weur"}', values: "0x5 1x5 0x5 2x20" }
     alert_rule_test:
       - { eval_time: 15m, alertname: TimberlineDamagedRows }
       - eval_time: 30m
@@ -149,7 +149,7 @@ tests:
   - name: the archive fails for longer than a moment
     interval: 1m
     input_series:
-      - { series: 'timberline_member_archive_failures_total{cluster="main",node="1",region="weur"}', values: "0x5 1+2x30" }
+      - { series: 'timberline_node_archive_failures_total{cluster="main",node="1",region="weur"}', values: "0x5 1+2x30" }
     alert_rule_test:
       - { eval_time: 14m, alertname: TimberlineArchiveFails }
       - eval_time: 20m

@@ -3,7 +3,7 @@ groups:
   - name: timberline
     rules:
       - alert: TimberlineNoMetrics
-        expr: absent(timberline_member_up)
+        expr: absent(timberline_node_up)
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -11,7 +11,7 @@ groups:
           runbook: docs/guides/incidents.md#no-metrics
 
       - alert: TimberlineNoLeader
-        expr: count by (cluster) (timberline_member_up) unless on (cluster) timberline_member_leader == 1
+        expr: count by (cluster) (timberline_node_up) unless on (cluster) timberline_node_leader == 1
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -19,7 +19,7 @@ groups:
           runbook: docs/guides/incidents.md#no-leader
 
       - alert: TimberlineMemberDown
-        expr: timberline_member_up == 0
+        expr: timberline_node_up == 0
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -27,7 +27,7 @@ groups:
           runbook: docs/guides/incidents.md#a-member-is-down
 
       - alert: TimberlineMemberBehind
-        expr: timberline_member_lag_entries > 5000 and on (cluster, node) timberline_member_up == 1
+        expr: timberline_node_lag_entries > 5000 and on (cluster, node) timberline_node_up == 1
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -36,8 +36,8 @@ groups:
 
       - alert: TimberlineBrokenLink
         expr: |
-          sum by (cluster, node, peer) (increase(timberline_member_peer_call_failures_total[10m])) > 20
-          and on (cluster, peer) label_replace(timberline_member_up == 1, "peer", "$1", "node", "(.*)")
+          sum by (cluster, node, peer) (increase(timberline_node_peer_call_failures_total[10m])) > 20
+          and on (cluster, peer) label_replace(timberline_node_up == 1, "peer", "$1", "node", "(.*)")
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -45,14 +45,14 @@ groups:
           runbook: docs/guides/incidents.md#leadership-is-not-steady
 
       - alert: TimberlineUnsteadyLeadership
-        expr: max by (cluster) (increase(timberline_member_leader_changes_total[30m])) > 4
+        expr: max by (cluster) (increase(timberline_node_leader_changes_total[30m])) > 4
         labels: { severity: warning }
         annotations:
           summary: The cluster {{ $labels.cluster }} changed its leader {{ $value | printf "%.0f" }} times in half an hour, so look for a node that crashes or has a bad connection.
           runbook: docs/guides/incidents.md#leadership-is-not-steady
 
       - alert: TimberlineSlowAppends
-        expr: histogram_quantile(0.99, sum by (cluster, le) (rate(timberline_member_append_duration_seconds_bucket[5m]))) > 1
+        expr: histogram_quantile(0.99, sum by (cluster, le) (rate(timberline_node_append_duration_seconds_bucket[5m]))) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -60,7 +60,7 @@ groups:
           runbook: docs/guides/incidents.md#appends-are-slow-or-refused
 
       - alert: TimberlineOverloaded
-        expr: sum by (cluster, reason) (rate(timberline_member_failures_total{reason=~"busy|too-many-requests|too-many-readers"}[5m])) > 0.1
+        expr: sum by (cluster, reason) (rate(timberline_node_failures_total{reason=~"busy|too-many-requests|too-many-readers"}[5m])) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -90,7 +90,7 @@ groups:
           runbook: docs/guides/incidents.md#a-consumer-stands-still
 
       - alert: TimberlineStorageFillsUp
-        expr: timberline_member_storage_bytes / timberline_member_storage_limit_bytes > 0.8
+        expr: timberline_node_storage_bytes / timberline_node_storage_limit_bytes > 0.8
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -98,21 +98,21 @@ groups:
           runbook: docs/guides/incidents.md#storage-is-full
 
       - alert: TimberlineStorageAlmostFull
-        expr: timberline_member_storage_bytes / timberline_member_storage_limit_bytes > 0.95
+        expr: timberline_node_storage_bytes / timberline_node_storage_limit_bytes > 0.95
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }} has used {{ $value | humanizePercentage }} of its storage, and at 100 % the cluster takes no more records, so trim or delete logs now.
           runbook: docs/guides/incidents.md#storage-is-full
 
       - alert: TimberlineStorageFull
-        expr: max by (cluster) (timberline_member_storage_full) > 0
+        expr: max by (cluster) (timberline_node_storage_full) > 0
         labels: { severity: critical }
         annotations:
           summary: The storage of the cluster {{ $labels.cluster }} is full and it refuses records, so trim or delete logs.
           runbook: docs/guides/incidents.md#storage-is-full
 
       - alert: TimberlineArchiveFails
-        expr: sum by (cluster) (increase(timberline_member_archive_failures_total[10m])) > 0
+        expr: sum by (cluster) (increase(timberline_node_archive_failures_total[10m])) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -120,7 +120,7 @@ groups:
           runbook: docs/guides/incidents.md#the-archive-fails
 
       - alert: TimberlineDamagedRows
-        expr: timberline_member_damaged_rows > 0
+        expr: timberline_node_damaged_rows > 0
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -128,7 +128,7 @@ groups:
           runbook: docs/guides/incidents.md#damaged-entries
 
       - alert: TimberlineDamagedEntries
-        expr: increase(timberline_member_corrupt_entries_total[1h]) > 0
+        expr: increase(timberline_node_corrupt_entries_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }} received damaged entries and dropped them, so replace the leader that sent them if it happens again.

@@ -62,7 +62,7 @@ async function countAt(url: string, load: Load, recordBytes: number, seconds: nu
 async function countersOf(url: string, nodes: number): Promise<Work> {
   const text = await (await fetch(new URL("/metrics", url))).text();
   const sumOf = (name: string): number => {
-    const lines = [...text.matchAll(new RegExp(`^timberline_member_${name}_total\\{.*\\} (.*)$`, "gm"))];
+    const lines = [...text.matchAll(new RegExp(`^timberline_node_${name}_total\\{.*\\} (.*)$`, "gm"))];
     if (lines.length !== nodes) throw new Error(`${lines.length} of ${nodes} nodes told their ${name}`);
     return lines.reduce((sum, [, value]) => sum + Number(value), 0);
   };

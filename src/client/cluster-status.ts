@@ -147,7 +147,7 @@ export interface ClusterStatus {
    * The last time that a leader began to hand over, because most appends entered near another node, or because someone asked
    * for it; `at`: ms since the epoch.
    */
-  readonly lastHandOver: {
+  readonly lastTransfer: {
     readonly to: number;
     readonly cause: "writers" | "request";
     readonly at: number;

@@ -34,10 +34,8 @@ export interface Leadership {
 
 /** What is left after a recovery. */
 export interface Recovered {
-  /** The survivor is the only voter. */
+  /** The survivor is the only voter. It has kept the entries before `index`. */
   readonly configuration: ClusterConfiguration;
-  /** The last entry that was kept. */
-  readonly lastIndex: number;
 }
 
 /**

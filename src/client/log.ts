@@ -145,7 +145,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.fork("orders-trial", { until: 100 });
    */
   fork(name: string, { until, signal }: ForkOptions = {}): Promise<LogCreated> {
-    const [path, json] = [`logs/${encodeURIComponent(name)}`, { fork: { source: this.name, until } }];
+    const [path, json] = [logPath(name), { fork: { source: this.name, until } }];
     return ask(this.#connection, { method: "PUT", path, json, signal, isRepeatable: true });
   }
 

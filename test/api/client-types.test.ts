@@ -1,6 +1,6 @@
 import { expect, expectTypeOf, it } from "vitest";
 import type { z } from "zod";
-import type { listedOutput } from "../../src/api/clusters/clusters.ts";
+import type { clusterOutput } from "../../src/api/clusters/clusters.ts";
 import type { configurationOutput } from "../../src/api/clusters/configuration-output.ts";
 import type { leaderOutput } from "../../src/api/clusters/leadership.ts";
 import type { membersOutput } from "../../src/api/clusters/members.ts";
@@ -43,7 +43,7 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Appended>().toEqualTypeOf<Told<typeof appendOutput>>();
   expectTypeOf<LogChanged>().toEqualTypeOf<Omit<Told<typeof changedOutput>, "duplicate">>();
   expectTypeOf<ConsumerState>().toEqualTypeOf<Told<typeof consumerOutput>>();
-  expectTypeOf<ClusterDescription>().toEqualTypeOf<Told<typeof listedOutput>>();
+  expectTypeOf<ClusterDescription>().toEqualTypeOf<Told<typeof clusterOutput>>();
   expectTypeOf<ClusterConfiguration>().toEqualTypeOf<Told<typeof configurationOutput>>();
   expectTypeOf<ClusterStatus>().toEqualTypeOf<Told<typeof statusOutput>>();
   expectTypeOf<MembersChanged>().toEqualTypeOf<Told<typeof membersOutput>>();

@@ -193,7 +193,7 @@ describe("with a lost majority", () => {
     ...[3, 4, 5].map((id) => member(id, lost)),
   ];
   const running = { name: "timberline", version: "0" };
-  const noMajority = { name: "main", leader: null, configuration, members, last_index: 7 };
+  const noMajority = { name: "main", leader: null, configuration, members };
   let answer: object = noMajority;
   const server = createServer(async (request, response) => {
     requests.push(`${request.method} ${request.url}`);

@@ -58,7 +58,7 @@ describe("a cluster", () => {
     expect(await Array.fromAsync(client.logs())).toMatchObject([{ name: "forked" }, { name: "there" }]);
     expect((await client.clusters()).map(({ name }) => name)).toEqual(["main", "second"]);
     expect(await client.cluster().status()).toMatchObject({ name: "second", leader: 1 });
-    expect(await client.cluster().metrics()).toContain('timberline_member_up{cluster="second",node="1"');
+    expect(await client.cluster().metrics()).toContain('timberline_node_up{cluster="second",node="1"');
     await expect(made.create({ regions: ["oc"] })).rejects.toMatchObject({
       problem: { kind: "cluster-exists", regions: ["weur"] },
     });

@@ -27,7 +27,7 @@ const objects = (): number => readdirSync(join(cluster.directory, "data/r2/ARCHI
 /** The size of the largest node's storage, bytes. */
 async function storageBytes(): Promise<number> {
   const metrics = await (await fetch(new URL("/metrics", cluster.url))).text();
-  const sizes = metrics.matchAll(/^timberline_member_storage_bytes\{.*\} (\S+)$/gm);
+  const sizes = metrics.matchAll(/^timberline_node_storage_bytes\{.*\} (\S+)$/gm);
   return Math.max(...Array.from(sizes, ([, size]) => Number(size)));
 }
 

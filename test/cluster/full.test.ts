@@ -24,7 +24,7 @@ async function fill(log: string): Promise<number> {
 /** When the object of each node started. */
 async function starts(): Promise<readonly string[]> {
   const text = await (await fetch(new URL("/metrics", cluster.url))).text();
-  return text.split("\n").filter((line) => line.startsWith("timberline_member_start_time_seconds{"));
+  return text.split("\n").filter((line) => line.startsWith("timberline_node_start_time_seconds{"));
 }
 
 const json = (value: unknown): RequestInit => ({

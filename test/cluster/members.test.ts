@@ -58,7 +58,7 @@ describe("members", () => {
     expect(await votersOnceStable(5)).toEqual([1, 2, 3, 4, 5]);
 
     const { leader } = await currentLeader(cluster.url);
-    const replaced = await change({ region: "afr", remove: [leader] });
+    const replaced = await change({ add: [{ region: "afr" }], remove: [leader] });
     expect(replaced).toMatchObject({
       status: 202,
       body: { added: [6], configuration: { leaving: [leader] } },

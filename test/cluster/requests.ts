@@ -18,7 +18,7 @@ interface Status {
   readonly leader: number;
   readonly asleep: boolean;
   readonly follows_writers: boolean;
-  readonly last_hand_over: { readonly to: number; readonly at: number } | null;
+  readonly last_transfer: { readonly to: number; readonly at: number } | null;
   readonly configuration: {
     readonly index: number;
     readonly state: string;

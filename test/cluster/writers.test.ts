@@ -32,7 +32,7 @@ test("leadership follows a writer, and says so", async () => {
     () => 2,
     async () => (await statusOf(cluster.url)).leader === 3,
   );
-  const { last_hand_over: last, follows_writers: follows } = await statusOf(cluster.url);
+  const { last_transfer: last, follows_writers: follows } = await statusOf(cluster.url);
   expect(follows).toBe(true);
   expect(last?.to).toBe(3);
   expect(last?.at).toBeGreaterThanOrEqual(since);
@@ -40,13 +40,13 @@ test("leadership follows a writer, and says so", async () => {
 
 test("leadership stays where it is between two writers alike", async () => {
   await handTo(2);
-  const before = (await statusOf(cluster.url)).last_hand_over;
+  const before = (await statusOf(cluster.url)).last_transfer;
   const end = Date.now() + 20 * windowMs;
   await write(
     () => (seq % 2 === 0 ? 0 : 2),
     async () => Date.now() >= end,
   );
-  const { leader, last_hand_over: last, members } = await statusOf(cluster.url);
+  const { leader, last_transfer: last, members } = await statusOf(cluster.url);
   expect([leader, last]).toEqual([2, before]);
   const [first, second, third] = members.map(({ append_share: share }) => share);
   expect(second).toBe(0);

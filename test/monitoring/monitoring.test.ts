@@ -36,14 +36,14 @@ const valuesOf = (name: string): readonly number[] => {
 const sumOf = (name: string): number => valuesOf(name).reduce((sum, value) => sum + value, 0);
 
 test("a real cluster counts its work, and says how far its nodes are, how large, and since when it counts", () => {
-  expect(valuesOf("timberline_member_round_trip_seconds")).toHaveLength(2);
-  expect(sumOf("timberline_member_appended_records_total")).toBe(1);
-  expect(sumOf("timberline_member_append_duration_seconds_count")).toBe(1);
-  expect(sumOf("timberline_member_read_duration_seconds_count")).toBeGreaterThan(0);
-  expect(sumOf("timberline_member_elections_total")).toBeGreaterThan(0);
-  expect(sumOf("timberline_member_received_requests_total")).toBeGreaterThan(3);
-  expect(sumOf("timberline_member_storage_bytes")).toBeGreaterThan(3 * 4_096);
-  expect(sumOf("timberline_member_start_time_seconds") / 3).toBeLessThanOrEqual(Date.now() / 1_000);
+  expect(valuesOf("timberline_node_round_trip_seconds")).toHaveLength(2);
+  expect(sumOf("timberline_node_appended_records_total")).toBe(1);
+  expect(sumOf("timberline_node_append_duration_seconds_count")).toBe(1);
+  expect(sumOf("timberline_node_read_duration_seconds_count")).toBeGreaterThan(0);
+  expect(sumOf("timberline_node_elections_total")).toBeGreaterThan(0);
+  expect(sumOf("timberline_node_received_requests_total")).toBeGreaterThan(3);
+  expect(sumOf("timberline_node_storage_bytes")).toBeGreaterThan(3 * 4_096);
+  expect(sumOf("timberline_node_start_time_seconds") / 3).toBeLessThanOrEqual(Date.now() / 1_000);
 });
 
 describe("the names in", () => {
@@ -60,7 +60,7 @@ describe("the names in", () => {
   test("docs/reference/metrics.md are all that there are", () => {
     const rows = contentOf("docs/reference/metrics.md").match(/^\| `[a-z_`, ]+` \|/gm) ?? [];
     const documented = rows.flatMap((row) => row.match(/[a-z]+(?:_[a-z]+)*/g) ?? []);
-    const real = Array.from(types.keys(), (name) => name.replace("timberline_member_", ""));
+    const real = Array.from(types.keys(), (name) => name.replace("timberline_node_", ""));
     expect(documented.toSorted()).toEqual(real.toSorted());
   });
 });

@@ -6,7 +6,7 @@ const member = (node: number, values: Readonly<Record<string, number>>): string 
   Object.entries(values)
     .map(([name, value]) => {
       const [, family, labels = ""] = /^(\w+)(.*)$/.exec(name) ?? [];
-      return `timberline_member_${family}{cluster="main",node="${node}",region="weur"${labels}} ${value}\n`;
+      return `timberline_node_${family}{cluster="main",node="${node}",region="weur"${labels}} ${value}\n`;
     })
     .join("");
 

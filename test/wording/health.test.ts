@@ -11,7 +11,7 @@ function status(members: readonly ClusterMember[], status: Partial<ClusterStatus
   const voters = members.filter(({ part }) => part === "voter").map(({ id }) => id);
   return {
     ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
-    ...{ lastHandOver: null, storageFull: false, stoppedSubscriptions: [], members },
+    ...{ lastTransfer: null, storageFull: false, stoppedSubscriptions: [], members },
     configuration: {
       ...{ index: 1, state: "stable", voters, outgoing: [], learners: [], leaving: [], forced: null },
       faultTolerance: Math.floor((voters.length - 1) / 2),

@@ -15,39 +15,26 @@ import {
   NODES_MAX,
 } from "../../routing/cluster.ts";
 import { deleteCluster, undeleteCluster } from "../../routing/deletion.ts";
-import { type Listed, unlisted } from "../../routing/directory.ts";
+import { unlisted } from "../../routing/directory.ts";
 import { regions } from "../../routing/regions.ts";
 import type { Api } from "../../routing/visit.ts";
 import { type Call, callOf } from "../../routing/world.ts";
 
-/** The properties of a cluster that its bootstrap fixes. */
-const clusterOutput = z
+export const clusterOutput = z
   .object({
-    name: z.string().openapi({ description: "Its name." }),
-    regions: z.array(z.string()).openapi({
-      description: "The regions of its first nodes. Its status shows the present members.",
-    }),
+    name: z.string().describe("The cluster's name."),
+    regions: z
+      .array(z.string())
+      .describe("The regions of its first nodes. Its status shows the present members."),
+    erased_at: z
+      .int()
+      .optional()
+      .describe("Only if it is deleted: when its nodes erase all that they hold, ms since the epoch."),
   })
   .openapi("Cluster", { example: { name: "eu", regions: ["weur", "eeur", "enam"] } });
 
-/** A cluster that may be deleted. */
-export const listedOutput = clusterOutput
-  .extend({
-    erased_at: z.int().optional().openapi({
-      description: "Of a deleted cluster: when its nodes erase all that they hold, ms since the epoch.",
-    }),
-  })
-  .openapi("ListedCluster", {
-    example: { name: "eu", regions: ["weur", "eeur", "enam"], erased_at: 1767830400000 },
-  });
-
-/** A cluster, as it is listed. */
-function outputOf({ name, regions }: Cluster): z.infer<typeof clusterOutput> {
-  return { name, regions: [...regions] };
-}
-
-function listedOutputOf({ cluster, eraseAt }: Listed): z.infer<typeof listedOutput> {
-  return { ...outputOf(cluster), ...(eraseAt !== null && { erased_at: eraseAt }) };
+function outputOf({ name, regions }: Cluster, eraseAt: number | null = null): z.infer<typeof clusterOutput> {
+  return { name, regions: [...regions], ...(eraseAt !== null && { erased_at: eraseAt }) };
 }
 
 const clusterInput = z
@@ -123,7 +110,7 @@ function assertSame(there: Cluster, asked: Cluster): void {
 }
 
 const clustersOutput = z
-  .object({ clusters: z.array(listedOutput) })
+  .object({ clusters: z.array(clusterOutput) })
   .openapi("Clusters", { example: { clusters: [{ name: "main", regions: ["wnam", "enam", "weur"] }] } });
 
 /** `GET /v1/clusters`. */
@@ -149,10 +136,11 @@ export function listClustersRoute(routes: Routes, api: Api): void {
   };
   serve(routes, operation, async (c, { query }) => {
     const call = callOf(c, api.world, query.timeout_ms);
-    if (query.deleted === "false") return c.json({ clusters: (await api.directory.all(call)).map(outputOf) });
+    if (query.deleted === "false")
+      return c.json({ clusters: (await api.directory.all(call)).map((cluster) => outputOf(cluster)) });
     const listed = await api.directory.listed(call);
     const left = listed.filter(({ eraseAt, isErased }) => eraseAt !== null && !isErased);
-    return c.json({ clusters: left.map(listedOutputOf) });
+    return c.json({ clusters: left.map(({ cluster, eraseAt }) => outputOf(cluster, eraseAt)) });
   });
 }
 
@@ -177,17 +165,15 @@ export function deleteClusterRoute(routes: Routes, api: Api): void {
       }),
     }),
     responses: {
-      200: {
-        description: "It is deleted.",
-        content: { "application/json": { schema: listedOutput } },
-      },
+      200: { description: "It is deleted.", ...json },
       ...errorResponses,
     },
   };
   serve(routes, operation, async (c, { params: { cluster }, query }) => {
     if (query.confirm !== cluster)
       throw new Problem("deletion-not-confirmed", `To delete the cluster, add ?confirm=${cluster}`);
-    return c.json(listedOutputOf(await deleteCluster(api, callOf(c, api.world, query.timeout_ms), cluster)));
+    const deleted = await deleteCluster(api, callOf(c, api.world, query.timeout_ms), cluster);
+    return c.json(outputOf(deleted.cluster, deleted.eraseAt));
   });
 }
 
@@ -204,7 +190,7 @@ export function undeleteClusterRoute(routes: Routes, api: Api): void {
     problems: ["cluster-deleted", "cluster-needed", "deletion-incomplete"] as const,
     query: z.strictObject(deadlineQuery),
     responses: {
-      200: { description: "It serves again.", content: { "application/json": { schema: clusterOutput } } },
+      200: { description: "It serves again.", ...json },
       ...errorResponses,
     },
   };

@@ -24,18 +24,13 @@ const expectedIndex =
 
 const membersInput = z
   .strictObject({
-    region: z.enum(regions).optional().openapi({ description: "Short for one node to add." }),
     add: z.array(placeInput).max(NODES_MAX).default([]).openapi({
       description: "New nodes, and their regions. Nodes for `sam`, `afr` and `me` start in other regions.",
     }),
     remove: nodeIds(NODES_MAX).default([]).openapi({ description: "Numbers of members." }),
     expected_index: z.int().min(0).optional().openapi({ description: expectedIndex }),
   })
-  .refine(({ region, add }) => region === undefined || add.length === 0, "takes `region` or `add`, not both")
-  .refine(
-    ({ region, add, remove }) => region !== undefined || add.length + remove.length > 0,
-    "must name nodes to add or to remove",
-  )
+  .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
   .openapi("MembersInput", { example: { add: [{ region: "eeur" }], remove: [1] } });
 
 export const membersOutput = z
@@ -93,7 +88,14 @@ function changeMembersRoute(routes: Routes, api: Api): void {
     body: membersInput,
     responses,
   };
-  serve(routes, operation, (c, { query, body }) => change(c, api, query.timeout_ms, askedOf(body)));
+  serve(routes, operation, (c, { query, body: { add, remove, expected_index } }) => {
+    const asked = {
+      regions: add.map(({ region }) => region),
+      remove,
+      expectedIndex: indexOrNull(expected_index),
+    };
+    return change(c, api, query.timeout_ms, asked);
+  });
 }
 
 /** `DELETE …/clusters/{cluster}/members/{id}`. */
@@ -131,11 +133,6 @@ async function change(
   const configuration = configurationOf(answer.configuration, answer.configurationIndex);
   const output: z.infer<typeof membersOutput> = { configuration, added: [...added] };
   return c.json(output, configuration.state === "stable" ? 200 : 202);
-}
-
-function askedOf({ region, add, remove, expected_index }: z.infer<typeof membersInput>): AskedChange {
-  const places = region === undefined ? add : [{ region }];
-  return { regions: places.map((place) => place.region), remove, expectedIndex: indexOrNull(expected_index) };
 }
 
 const indexOrNull = (value: number | undefined): Index | null =>

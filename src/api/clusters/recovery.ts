@@ -30,23 +30,17 @@ const recoveryInput = z
   })
   .openapi("RecoveryInput", { example: { lost: [2, 3], accept_data_loss: true } });
 
-export const recoveryOutput = z
-  .object({
-    configuration: configurationOutput,
-    last_index: z.int().openapi({ description: "The last entry that was kept. All up to it is committed." }),
-  })
-  .openapi("Recovery", {
-    example: {
-      configuration: {
-        ...configurationExample,
-        index: 10,
-        voters: [1],
-        fault_tolerance: 0,
-        forced: { lost: [2, 3], at: 1767225600000 },
-      },
-      last_index: 9,
+export const recoveryOutput = z.object({ configuration: configurationOutput }).openapi("Recovery", {
+  example: {
+    configuration: {
+      ...configurationExample,
+      index: 10,
+      voters: [1],
+      fault_tolerance: 0,
+      forced: { lost: [2, 3], at: 1767225600000 },
     },
-  });
+  },
+});
 
 /** `POST …/members/{id}/recover`: a member continues alone, after the others were lost for good. */
 export function recoverRoute(routes: Routes, api: Api): void {
@@ -71,7 +65,7 @@ export function recoverRoute(routes: Routes, api: Api): void {
     body: recoveryInput,
     responses: {
       200: {
-        description: "The member leads alone.",
+        description: "The member leads alone. It has kept the entries before `configuration.index`.",
         content: { "application/json": { schema: recoveryOutput } },
       },
       ...errorResponses,
@@ -96,8 +90,7 @@ async function recover(
   const configuration = configurationOf(answer.configuration, answer.configurationIndex);
   if (answer.kind === "recover-refused") throw refusalProblem(answer, configuration);
   await leaveSigns(call.nodes, cluster, answer);
-  // Its configuration is the first entry after the kept ones.
-  return { configuration, last_index: answer.configurationIndex - 1 };
+  return { configuration };
 }
 
 /**

@@ -184,7 +184,7 @@ export const statusOutput = z
       description:
         "Whether the leader hands over to the region where most appends enter, clearly and steadily.",
     }),
-    last_hand_over: z
+    last_transfer: z
       .object({
         to: z.int().openapi({ description: "The node that is to lead." }),
         cause: z.enum(["writers", "request"]).openapi({
@@ -211,7 +211,7 @@ export const statusOutput = z
       storage_full: false,
       stopped_subscriptions: [],
       follows_writers: true,
-      last_hand_over: null,
+      last_transfer: null,
       configuration: configurationExample,
       members: [
         {
@@ -254,7 +254,7 @@ async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.
     ...(seen.limit && { account_limit: describeLimit(seen.limit, Date.now()) }),
     stopped_subscriptions: Object.keys(delays?.stopped.longest ?? {}),
     follows_writers: leader?.followsWriters ?? false,
-    last_hand_over: lastHandOver(statuses),
+    last_transfer: lastTransfer(statuses),
     configuration: configuration && configurationOf(configuration, configurationIndex),
     members: [...members],
   };
@@ -289,7 +289,7 @@ export async function surveyCluster(
   return seen;
 }
 
-function lastHandOver(statuses: readonly Status[]): HandOver | null {
+function lastTransfer(statuses: readonly Status[]): HandOver | null {
   const handOvers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
   return handOvers.toSorted((a, b) => b.at - a.at)[0] ?? null;
 }

@@ -84,7 +84,7 @@ const metric = (
   help: string,
   of: MemberMetric["of"],
 ): MemberMetric => ({
-  name: `timberline_member_${name}`,
+  name: `timberline_node_${name}`,
   type,
   help,
   of,

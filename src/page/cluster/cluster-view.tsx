@@ -63,7 +63,7 @@ interface ChangesProps {
 }
 
 function Changes({ changes, status }: ChangesProps) {
-  const { term, leader, commitIndex, lastHandOver } = status;
+  const { term, leader, commitIndex, lastTransfer } = status;
   return (
     <section class="card changes" aria-labelledby="changes">
       <dl class="facts">
@@ -92,9 +92,9 @@ function Changes({ changes, status }: ChangesProps) {
         ))}
       </ol>
       {/* The hand-over may have failed, or there may have been an election since. */}
-      {lastHandOver !== null && lastHandOver.to === leader && (
+      {lastTransfer !== null && lastTransfer.to === leader && (
         <p class="soft">
-          Node {leader} took over <Time at={lastHandOver.at} />, because {causes[lastHandOver.cause]}.
+          Node {leader} took over <Time at={lastTransfer.at} />, because {causes[lastTransfer.cause]}.
         </p>
       )}
     </section>

@@ -91,7 +91,7 @@ function quantile(share: number, ranges: readonly Range[]): number | null {
 
 /** One line of `GET /metrics`, its value as a number. */
 interface Line {
-  /** The name, without the prefix `timberline_member_`. */
+  /** The name, without the prefix `timberline_node_`. */
   readonly name: string;
   /** `node`, and any other labels that tell the lines of one name apart. */
   readonly labels: Readonly<Record<string, string>>;
@@ -107,7 +107,7 @@ export class Reading {
   /** `text` is in the format of Prometheus. The labels of Timberline need no escapes. */
   constructor(text: string) {
     const lines = Array.from(
-      text.matchAll(/^timberline_member_(\w+)\{(.*)\} (\S+)$/gm),
+      text.matchAll(/^timberline_node_(\w+)\{(.*)\} (\S+)$/gm),
       ([, name = "", labels = "", value]): Line => ({
         name,
         labels: Object.fromEntries(

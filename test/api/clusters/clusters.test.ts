@@ -216,7 +216,7 @@ describe("the status of a cluster", () => {
         storage_full: false,
         stopped_subscriptions: [],
         follows_writers: true,
-        last_hand_over: { to: 2, cause: "request", at: api.nodes.clock },
+        last_transfer: { to: 2, cause: "request", at: api.nodes.clock },
       },
       configuration: {
         ...{ index: 0, state: "stable", fault_tolerance: 1 },

@@ -20,7 +20,7 @@ const members = async (isolate = api): Promise<number[]> =>
 
 describe("a change of members", () => {
   test("adds a node in its region, under a number that was never used", async () => {
-    const added = await change({ region: "oc" });
+    const added = await change({ add: [{ region: "oc" }] });
     expect(added).toMatchObject({
       status: 202,
       json: { added: [4], configuration: { state: "learning", voters: [1, 2, 3], learners: [4] } },
@@ -30,7 +30,7 @@ describe("a change of members", () => {
       ...{ id: 4, region: "oc", part: "voter", state: "started" },
     });
     await remove(4);
-    expect((await change({ region: "oc" })).json.added).toEqual([5]);
+    expect((await change({ add: [{ region: "oc" }] })).json.added).toEqual([5]);
   });
 
   test("replaces members by new ones in one go", async () => {
@@ -58,16 +58,16 @@ describe("a change of members", () => {
   test("says what an even number of voters is worth", async () => {
     const tolerance = async () => (await status()).configuration.fault_tolerance;
     expect(await tolerance()).toBe(1);
-    await change({ region: "oc" });
+    await change({ add: [{ region: "oc" }] });
     expect(await tolerance()).toBe(1);
-    await change({ region: "me" });
+    await change({ add: [{ region: "me" }] });
     expect(await tolerance()).toBe(2);
   });
 
   test("sets up nodes that know their cluster, and are no members of it yet", async () => {
     await remove(3);
     api.nodes.membership.isQuick = false;
-    await change({ region: "oc" });
+    await change({ add: [{ region: "oc" }] });
     const identity = (await api.nodes.status({ cluster: "main", id: 4, region: "oc" }))?.identity;
     expect(identity).toMatchObject({
       ...{ cluster: "main", id: 4, region: "oc", regions: ["wnam", "enam", "weur"] },
@@ -81,7 +81,7 @@ describe("while new members catch up", () => {
     await api.send("PUT", "/v1/logs/a");
     await api.send("PUT", "/v1/logs/b");
     api.nodes.membership.isQuick = false;
-    await change({ region: "oc", remove: [1] });
+    await change({ add: [{ region: "oc" }], remove: [1] });
   });
 
   test("the status says how far they are", async () => {
@@ -95,7 +95,7 @@ describe("while new members catch up", () => {
     const underWay = problem(409, "members-change-under-way", {
       configuration: { state: "learning", learners: [4] },
     });
-    expect(await change({ region: "me" })).toMatchObject(underWay);
+    expect(await change({ add: [{ region: "me" }] })).toMatchObject(underWay);
     expect(await remove(2)).toMatchObject(underWay);
   });
 
@@ -118,9 +118,9 @@ describe("while new members catch up", () => {
 
 describe("a change that expects a configuration", () => {
   test("happens once", async () => {
-    expect(await change({ region: "oc", expected_index: 0 })).toMatchObject({ status: 202 });
+    expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject({ status: 202 });
     const stale = problem(412, "stale-configuration", { configuration: { index: 20 } });
-    expect(await change({ region: "oc", expected_index: 0 })).toMatchObject(stale);
+    expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject(stale);
     expect(await remove(4, "?expected_index=0")).toMatchObject(stale);
     expect(await members()).toEqual([1, 2, 3, 4]);
     expect(await remove(4, "?expected_index=20")).toMatchObject({ status: 202 });
@@ -128,7 +128,7 @@ describe("a change that expects a configuration", () => {
 
   test("is not tried anew when another one overtakes it", async () => {
     api.nodes.membership.refusals.push(null, "stale-configuration");
-    expect(await change({ region: "oc", expected_index: 0 })).toMatchObject(
+    expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject(
       problem(412, "stale-configuration"),
     );
   });
@@ -137,13 +137,13 @@ describe("a change that expects a configuration", () => {
 describe("a change that does not come about", () => {
   test("is tried anew when another one overtakes it", async () => {
     api.nodes.membership.refusals.push(null, "stale-configuration");
-    expect(await change({ region: "oc" })).toMatchObject({ status: 202, json: { added: [4] } });
+    expect(await change({ add: [{ region: "oc" }] })).toMatchObject({ status: 202, json: { added: [4] } });
     expect(await members()).toEqual([1, 2, 3, 4]);
   });
 
   test("leaves nodes that the next one takes, if it has the same place for them", async () => {
     api.nodes.membership.refusals.push(null, "change-under-way");
-    expect(await change({ region: "oc" })).toMatchObject(problem(409, "members-change-under-way"));
+    expect(await change({ add: [{ region: "oc" }] })).toMatchObject(problem(409, "members-change-under-way"));
     expect(await members()).toEqual([1, 2, 3]);
     const added = await change({ add: [{ region: "me" }, { region: "me" }] });
     expect(added.json.added).toEqual([5, 6]);
@@ -152,7 +152,7 @@ describe("a change that does not come about", () => {
 
   test("waits until the leader is ready", async () => {
     api.nodes.membership.refusals.push("not-ready", "not-ready", null, "not-ready");
-    expect(await change({ region: "oc" })).toMatchObject({ status: 202, json: { added: [4] } });
+    expect(await change({ add: [{ region: "oc" }] })).toMatchObject({ status: 202, json: { added: [4] } });
     api.nodes.membership.refusals.push(...Array(1_000).fill("not-ready"));
     const late = await remove(4, "?timeout_ms=500");
     expect(late).toMatchObject(problem(503, "members-not-ready"));
@@ -171,7 +171,7 @@ describe("a change that does not come about", () => {
   test("may have happened when its answer is lost, which shows in the status", async () => {
     await change({ remove: [3] });
     api.nodes.leaders.set("main", 2);
-    await change({ region: "oc" });
+    await change({ add: [{ region: "oc" }] });
     expect(await lastChangeLost()).toMatchObject(problem(503, "outcome-unknown"));
     expect(await members()).toEqual([1, 2, 4, 5]);
   });
@@ -184,7 +184,7 @@ describe("a change that does not come about", () => {
       if (isChange) api.nodes.faults.set(`main/${address.id}`, ["lost-after"]);
       return ask(address, request, options);
     };
-    return change({ region: "me" });
+    return change({ add: [{ region: "me" }] });
   };
 
   test.each([[{ remove: [1, 2, 3] }], [{ add: Array(5).fill({ region: "oc" }) }]])(
@@ -197,7 +197,9 @@ describe("a change that does not come about", () => {
 
   test("names a node that is no member", async () => {
     expect(await remove(4)).toMatchObject(problem(404, "node-not-found"));
-    expect(await change({ region: "oc", remove: [1, 9] })).toMatchObject(problem(404, "node-not-found"));
+    expect(await change({ add: [{ region: "oc" }], remove: [1, 9] })).toMatchObject(
+      problem(404, "node-not-found"),
+    );
     expect(await members()).toEqual([1, 2, 3]);
   });
 
@@ -208,7 +210,7 @@ describe("a change that does not come about", () => {
   });
 
   test("is for a cluster that is there", async () => {
-    const body = { body: '{"region":"oc"}', headers: { "Content-Type": "application/json" } };
+    const body = { body: '{"add":[{"region":"oc"}]}', headers: { "Content-Type": "application/json" } };
     expect(await api.send("POST", "/v1/clusters/one/members", body)).toMatchObject(
       problem(404, "cluster-not-found"),
     );
@@ -225,14 +227,14 @@ describe("a body that is refused:", () => {
     '{"add":[]}',
     '{"add":[],"remove":[]}',
     '{"expected_index":0}',
-    '{"region":"mars"}',
-    '{"region":null}',
-    '{"region":["oc"]}',
+    '{"add":[{"region":"mars"}]}',
+    '{"add":[{"region":null}]}',
+    '{"add":[{"region":["oc"]}]}',
     '{"add":{"region":"oc"}}',
     '{"add":["oc"]}',
     '{"add":[{}]}',
     '{"add":[{"region":"oc","id":4}]}',
-    '{"region":"oc","add":[{"region":"oc"}]}',
+    '{"region":"oc"}',
     '{"remove":1}',
     '{"remove":["1"]}',
     '{"remove":[0]}',
@@ -240,11 +242,11 @@ describe("a body that is refused:", () => {
     '{"remove":[9007199254740992]}',
     '{"remove":[1,1]}',
     '{"remove":[1,2,3,4,5,6,7,8]}',
-    '{"region":"oc","expected_index":-1}',
-    '{"region":"oc","expected_index":"0"}',
-    '{"region":"oc","expected_index":null}',
-    '{"region":"oc","force":true}',
-    '{"region":"oc","__proto__":{}}',
+    '{"add":[{"region":"oc"}],"expected_index":-1}',
+    '{"add":[{"region":"oc"}],"expected_index":"0"}',
+    '{"add":[{"region":"oc"}],"expected_index":null}',
+    '{"add":[{"region":"oc"}],"force":true}',
+    '{"add":[{"region":"oc"}],"__proto__":{}}',
   ])("%s", async (body) => {
     expect(await change(body)).toMatchObject(problem(400, "invalid-body"));
     expect(await members()).toEqual([1, 2, 3]);

@@ -33,7 +33,6 @@ describe("a survivor that is told that all others are lost", () => {
     expect(await recover(3, { lost: [1, 2], ...accepted })).toMatchObject({
       status: 200,
       json: {
-        last_index: 1,
         configuration: { index: 2, voters: [3], forced: { lost: [1, 2], at: api.nodes.clock } },
       },
     });
@@ -57,7 +56,7 @@ describe("a survivor that is told that all others are lost", () => {
 
   test("is believed, though others had newer entries", async () => {
     api.nodes.down.add("main/3");
-    await change({ region: "oc" });
+    await change({ add: [{ region: "oc" }] });
     await api.appendRecords("a", { data: "x" });
     api.nodes.down.clear();
     lose(1, 2);
@@ -81,7 +80,7 @@ describe("a survivor that is told that all others are lost", () => {
     await recover(3, { lost: [1, 2], ...accepted });
     await change({ add: [{ region: "oc" }, { region: "me" }] });
     api.nodes.down.add("main/5");
-    await change({ region: "afr" });
+    await change({ add: [{ region: "afr" }] });
     await api.appendRecords("a", { data: "x" });
     const known = (await status()).configuration.index;
     const reader = api.sibling();
@@ -130,11 +129,11 @@ describe("a survivor that is told that all others are lost", () => {
 
   test("takes no node for a new one that those given up had set up", async () => {
     api.nodes.down.add("main/3");
-    await change({ region: "oc" });
+    await change({ add: [{ region: "oc" }] });
     api.nodes.down.clear();
     lose(1, 2);
     await recover(3, { lost: [1, 2], ...accepted });
-    expect(await change({ region: "oc" })).toMatchObject({ status: 202, json: { added: [5] } });
+    expect(await change({ add: [{ region: "oc" }] })).toMatchObject({ status: 202, json: { added: [5] } });
   });
 
   test("may be of another cluster, if main serves", async () => {

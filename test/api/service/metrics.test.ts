@@ -18,14 +18,14 @@ describe("metrics", () => {
     const { response, lines } = await metrics();
     expect(response.status).toBe(200);
     expect(response.headers.get("Content-Type")).toBe("text/plain; version=0.0.4; charset=utf-8");
-    expect(lines).toContain("# HELP timberline_member_up Whether the member answers and takes part.");
-    expect(lines).toContain("# TYPE timberline_member_rows_written_total counter");
-    expect(lines).toContain('timberline_member_up{cluster="main",node="1",region="wnam"} 1');
-    expect(lines.filter((line) => /^timberline_member_leader\{.*\} 1$/.test(line))).toHaveLength(1);
+    expect(lines).toContain("# HELP timberline_node_up Whether the member answers and takes part.");
+    expect(lines).toContain("# TYPE timberline_node_rows_written_total counter");
+    expect(lines).toContain('timberline_node_up{cluster="main",node="1",region="wnam"} 1');
+    expect(lines.filter((line) => /^timberline_node_leader\{.*\} 1$/.test(line))).toHaveLength(1);
     expect(lines.at(-1)).toBe("");
-    const sample = /^timberline_member_[a-z_]+\{cluster="main",node="[123]",region="[a-z]+".*\} [0-9.]+$/;
+    const sample = /^timberline_node_[a-z_]+\{cluster="main",node="[123]",region="[a-z]+".*\} [0-9.]+$/;
     const comment =
-      /^# (HELP timberline_member_[a-z_]+ .+|TYPE timberline_member_[a-z_]+ (gauge|counter|histogram))$/;
+      /^# (HELP timberline_node_[a-z_]+ .+|TYPE timberline_node_[a-z_]+ (gauge|counter|histogram))$/;
     for (const line of lines.slice(0, -1)) expect(line).toMatch(line.startsWith("#") ? comment : sample);
   });
 
@@ -35,9 +35,9 @@ describe("metrics", () => {
     const { lines } = await metrics();
     const whose = '{cluster="main",node="2",region="enam"}';
     expect(lines.filter((line) => line.includes('node="2"'))).toEqual([
-      `timberline_member_up${whose} 0`,
-      `timberline_member_lag_entries${whose} 0`,
-      `timberline_member_needs_snapshot${whose} 0`,
+      `timberline_node_up${whose} 0`,
+      `timberline_node_lag_entries${whose} 0`,
+      `timberline_node_needs_snapshot${whose} 0`,
     ]);
   });
 
@@ -70,7 +70,7 @@ describe("metrics", () => {
     expect(text).toContain(`${since}{cluster="main",subscription="the \\"new\\" \\\\ one"} 1700000000.5\n`);
     deliverers.isDown = true;
     const without = await harness.send("GET", "/metrics");
-    expect(without.text).toContain('timberline_member_up{cluster="main",node="1",region="wnam"} 1');
+    expect(without.text).toContain('timberline_node_up{cluster="main",node="1",region="wnam"} 1');
     expect(without.text).not.toContain("subscription");
   });
 
@@ -84,7 +84,7 @@ describe("metrics", () => {
   test("are there of each cluster, and of none that is not", async () => {
     await api.send("PUT", "/v1/clusters/one");
     const { lines } = await metrics("/v1/clusters/one/metrics");
-    expect(lines.join("\n")).toContain('timberline_member_up{cluster="one",node="1",region="wnam"} 1');
+    expect(lines.join("\n")).toContain('timberline_node_up{cluster="one",node="1",region="wnam"} 1');
     expect(await api.send("GET", "/v1/clusters/two/metrics")).toMatchObject(
       problem(404, "cluster-not-found"),
     );
