@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, expectTypeOf, it } from "vitest";
 import type { z } from "zod";
 import type { clusterOutput } from "../../src/api/clusters/clusters.ts";
@@ -5,7 +6,7 @@ import type { configurationOutput } from "../../src/api/clusters/configuration-o
 import type { leaderOutput } from "../../src/api/clusters/leadership.ts";
 import type { membersOutput } from "../../src/api/clusters/members.ts";
 import type { recoveryOutput } from "../../src/api/clusters/recovery.ts";
-import type { statusOutput } from "../../src/api/clusters/status.ts";
+import { memberFacts, type statusOutput } from "../../src/api/clusters/status.ts";
 import type { consumerOutput } from "../../src/api/consumers.ts";
 import type { changedOutput } from "../../src/api/logs/change.ts";
 import type { createdOutput, logOutput } from "../../src/api/logs/schemas.ts";
@@ -18,7 +19,7 @@ import type {
   Region,
 } from "../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../src/client/consumer.ts";
-import { type CamelCased, type Problem, problemIn } from "../../src/client/errors.ts";
+import { type CamelCased, camelCased, type Problem, problemIn } from "../../src/client/errors.ts";
 import type { LogChanged } from "../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../src/client/log-description.ts";
 import type { SubscriptionReport, WakeReport } from "../../src/client/subscription.ts";
@@ -56,6 +57,13 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<z.infer<typeof claimOutput>>().toExtend<WakeReport>();
   expectTypeOf<z.infer<typeof notificationOutput>>().toExtend<WakeReport>();
   expectTypeOf<Region>().toEqualTypeOf<ServedRegion>();
+});
+
+it("the client explains each field of a member in the API's words", () => {
+  const source = readFileSync("src/client/cluster-status.ts", "utf8");
+  const helps = Object.entries(memberFacts).map(([name, { help }]) => [name, help] as const);
+  for (const [name, help] of Object.entries(camelCased(Object.fromEntries(helps))))
+    expect(source).toContain(`/** ${help} */\n  readonly ${name}?:`);
 });
 
 type Reason = Refusal["reason"];

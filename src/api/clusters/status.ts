@@ -5,7 +5,6 @@ import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { partOf } from "../../raft/configuration.ts";
-import type { NodeId } from "../../raft/types.ts";
 import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
 import { type Api, visit } from "../../routing/visit.ts";
@@ -13,7 +12,7 @@ import type { Call } from "../../routing/world.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
-import type { HandOver, LoadStatus, Status } from "../../transport/status.ts";
+import type { PeerStatus, Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
 /** `GET /v1/clusters/{cluster}`. */
@@ -41,198 +40,7 @@ export function statusRoute(routes: Routes, api: Api): void {
 /** How long the answer about subscriptions may take, ms. */
 const subscriptionsMsMax = 2_000;
 
-const memberOutput = z
-  .object({
-    id: z.int().openapi({ description: "Its number." }),
-    region: z.string().openapi({ description: "Its location hint." }),
-    part: z.enum(["voter", "learner", "outgoing"]).openapi({
-      description:
-        "`learner`: it receives the log, and does not count yet; `outgoing`: it counts until the change is complete.",
-    }),
-    state: z.enum(["started", "prepared", "absent", "unreachable"]).openapi({
-      description: "`prepared` waits for the bootstrap to end; `absent` has no storage.",
-    }),
-    error: z
-      .string()
-      .optional()
-      .openapi({ description: "Why it is `unreachable`, with the message of the platform." }),
-    role: z
-      .enum(["follower", "pre-candidate", "candidate", "leader"])
-      .optional()
-      .openapi({ description: "Its role in consensus." }),
-    term: z.int().optional().openapi({ description: "Its term." }),
-    commit_index: z
-      .int()
-      .optional()
-      .openapi({ description: "It knows that the entries up to here are committed." }),
-    last_index: z.int().optional().openapi({ description: "Its last entry." }),
-    last_term: z.int().optional().openapi({
-      description:
-        "The term of its last entry. The log with the highest last term is the newest, and of several the longest.",
-    }),
-    snapshot_index: z
-      .int()
-      .optional()
-      .openapi({ description: "Its log is compacted up to here, and sent to others as a snapshot." }),
-    corrupt_entries: z
-      .int()
-      .optional()
-      .openapi({ description: "Damaged entries dropped since its object started." }),
-    damaged_rows: z.int().optional().openapi({
-      description:
-        "Rows of its storage that are damaged, and that no copy of another member has replaced yet.",
-    }),
-    archive_failing: z
-      .boolean()
-      .optional()
-      .openapi({ description: "True if one of its calls to the archive failed within the last minute." }),
-    requests: z.int().optional().openapi({ description: "Requests under way in it." }),
-    waiting_readers: z
-      .int()
-      .optional()
-      .openapi({ description: "Reads that wait in it: for a majority, a commit, or the next record." }),
-    queued_bytes: z.int().optional().openapi({
-      description: "Bytes of the commands that have no answer yet.",
-    }),
-    uncommitted_bytes: z
-      .int()
-      .optional()
-      .openapi({ description: "Bytes that it has proposed, as the leader, and not committed yet." }),
-    match_index: z
-      .int()
-      .optional()
-      .openapi({ description: "Its log is known to match the leader's up to here." }),
-    lag: z.int().optional().openapi({ description: "Entries that it lacks, if the leader knows it." }),
-    caught_up: z.boolean().optional().openapi({ description: "Of a learner: it keeps up with new entries." }),
-    format: z.int().optional().openapi({
-      description:
-        "The newest format of entries that it understands. Lower than that of others: it runs an older version.",
-    }),
-    clock: z.int().optional().openapi({
-      description:
-        "Its clock when it answered, ms since the epoch. Times in logs, leases and times to live follow that of the leader.",
-    }),
-    asleep: z.boolean().optional().openapi({ description: "It does nothing until it is needed." }),
-    counters: z.object({ alarms: z.int(), calls: z.int(), rows: z.int() }).optional().openapi({
-      description: "Alarms rung, calls to peers made and rows written since its object started.",
-    }),
-    silent_ms: z
-      .number()
-      .nullable()
-      .optional()
-      .openapi({ description: "Time since its last answer to the leader, ms." }),
-    mode: z
-      .enum(["probe", "replicate", "snapshot"])
-      .nullable()
-      .optional()
-      .openapi({ description: "How the leader sends to it: probes, entries, or a snapshot." }),
-    storage_bytes: z.int().optional().openapi({ description: "The size of its database." }),
-    storage_limit_bytes: z
-      .int()
-      .optional()
-      .openapi({ description: "At this size, the cluster takes no more records and logs." }),
-    storage_exhausted: z.boolean().optional().openapi({
-      description: "The platform has no more room for it, although it may be below its limit.",
-    }),
-    storage_dead_bytes: z.int().optional().openapi({
-      description: "Of its size, about how much is trimmed or deleted, and will be removed soon.",
-    }),
-    round_trip_ms: z.number().optional().openapi({
-      description:
-        "The shortest of the leader's last 16 calls to it. Not known if the last one got no answer.",
-    }),
-    append_share: z.number().min(0).max(1).optional().openapi({
-      description: "The share of the appends that entered near it, in the leader's last window.",
-    }),
-  })
-  .openapi("Member");
-
-/** The status of a cluster, as its nodes report it. */
-export const statusOutput = z
-  .object({
-    name: z.string().openapi({ description: "Its name." }),
-    leader: z
-      .int()
-      .nullable()
-      .openapi({ description: "The node that leads in the newest term, if one reports that." }),
-    term: z.int().openapi({ description: "The newest term that a node knows." }),
-    commit_index: z.int().openapi({ description: "The highest commit index that a node knows." }),
-    asleep: z
-      .boolean()
-      .openapi({ description: "The leader and all members that answer sleep, with the same log." }),
-    storage_full: z.boolean().openapi({
-      description: "The leader refuses records and logs, because a member has no room for them.",
-    }),
-    account_limit: z
-      .object({
-        name: z
-          .enum(accountLimits)
-          .openapi({ description: "`spending`, or a daily limit of the free plan." }),
-        until: z.int().nullable().openapi({ description: "Its end, ms since the epoch; null: not known." }),
-        detail: z.string().openapi({ description: "The same in words." }),
-      })
-      .optional()
-      .openapi({ description: "The limit of the Cloudflare account that keeps nodes from answering." }),
-    stopped_subscriptions: z.array(z.string()).openapi({
-      description:
-        "Subscriptions whose deliveries or wakes have failed so often that only new records wake them: ten at most.",
-    }),
-    configuration: configurationOutput
-      .or(z.null())
-      .openapi({ description: "The newest known configuration; null if no node can be reached." }),
-    follows_writers: z.boolean().openapi({
-      description:
-        "Whether the leader hands over to the region where most appends enter, clearly and steadily.",
-    }),
-    last_transfer: z
-      .object({
-        to: z.int().openapi({ description: "The node that is to lead." }),
-        cause: z.enum(["writers", "request"]).openapi({
-          description: "`writers`: most appends entered near that node; `request`: someone asked for it.",
-        }),
-        at: z.int().openapi({ description: "Milliseconds since the epoch." }),
-      })
-      .nullable()
-      .openapi({
-        description:
-          "The last time that a leader began to hand over, as far as the nodes in memory know. It may have failed.",
-      }),
-    members: z
-      .array(memberOutput)
-      .openapi({ description: "The state of each, as itself and the leader report it." }),
-  })
-  .openapi("ClusterStatus", {
-    example: {
-      name: "eu",
-      leader: 1,
-      term: 1,
-      commit_index: 9,
-      asleep: false,
-      storage_full: false,
-      stopped_subscriptions: [],
-      follows_writers: true,
-      last_transfer: null,
-      configuration: configurationExample,
-      members: [
-        {
-          id: 1,
-          region: "weur",
-          part: "voter",
-          state: "started",
-          role: "leader",
-          term: 1,
-          commit_index: 9,
-          last_index: 9,
-          asleep: false,
-        },
-      ],
-    },
-  });
-
-/** The state of a member, as reported by itself and by the leader. */
-export type Member = z.infer<typeof memberOutput>;
-
-/** Asks all members. Throws the problem `cluster-not-found` if all answer that they belong to none. */
+/** Asks all members. Throws the problem `cluster-not-found` if all answer that they belong to no cluster. */
 async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.infer<typeof statusOutput>> {
   const subscriptionsMs = Math.min(subscriptionsMsMax, call.deadline - api.world.now());
   const [seen, delays] = await Promise.all([
@@ -242,7 +50,7 @@ async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.
   // Deleted nodes refuse to answer, and this isolate may not know of the deletion.
   if (seen.statuses.length === 0 && seen.limit === undefined) await api.directory.confirm(call, cluster.name);
   const { statuses, leader, configuration, configurationIndex } = seen;
-  const members = membersSeen(seen, cluster);
+  const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
   return {
     name: cluster.name,
     leader: leader?.identity.id ?? null,
@@ -254,23 +62,16 @@ async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.
     ...(seen.limit && { account_limit: describeLimit(seen.limit, Date.now()) }),
     stopped_subscriptions: Object.keys(delays?.stopped.longest ?? {}),
     follows_writers: leader?.followsWriters ?? false,
-    last_transfer: lastTransfer(statuses),
+    last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration: configuration && configurationOf(configuration, configurationIndex),
-    members: [...members],
+    members: membersSeen(seen, cluster),
   };
 }
 
-/** The state of each member. Throws the problem `cluster-not-found` if all answered that they belong to none. */
-export function membersSeen(seen: Survey, cluster: Cluster): readonly Member[] {
-  if ([...seen.found.values()].every((answer) => answer === "absent")) {
-    throw new Problem("cluster-not-found", `The cluster ${cluster.name} is not bootstrapped yet.`);
-  }
-  return membersFound(seen, cluster).map((member) => memberOf(member, seen));
-}
-
 /**
- * As `survey`, beginning with the members that this isolate knows, until the call's time is over. If a majority sleeps and its leader does
- * not answer, one of them is woken. Otherwise the status and the metrics would say "no leader" until the next append.
+ * Asks the members for their status until the call's time is over. It begins with the members that this isolate knows.
+ * If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics would
+ * say "no leader" until the next append.
  */
 export async function surveyCluster(
   { roster, router, world }: Api,
@@ -289,66 +90,226 @@ export async function surveyCluster(
   return seen;
 }
 
-function lastTransfer(statuses: readonly Status[]): HandOver | null {
-  const handOvers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
-  return handOvers.toSorted((a, b) => b.at - a.at)[0] ?? null;
+/** The state of each member. Throws the problem `cluster-not-found` if all answered that they belong to no cluster. */
+export function membersSeen(seen: Survey, cluster: Cluster): Member[] {
+  if ([...seen.found.values()].every((answer) => answer === "absent")) {
+    throw new Problem("cluster-not-found", `The cluster ${cluster.name} is not bootstrapped yet.`);
+  }
+  return membersFound(seen, cluster).map((member) => memberOf(member, seen));
 }
 
 function memberOf({ id, region }: NodeAddress, { found, errors, leader, configuration }: Survey): Member {
   const part = configuration === null ? "voter" : partOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
-  // What the leader knew of its log is no longer true.
+  // What the leader knew of this member's log is no longer true.
   if (status === "absent") return { id, region, part, state: status };
-  const seen = seenBy(leader, id);
-  if (typeof status === "string")
-    return { id, region, part, state: status, error: errors.get(id)?.message, ...seen };
-  const { phase: state, role, currentTerm: term, commitIndex, lastIndex, corruptEntries } = status;
-  const { asleep, counters, format, clock } = status;
-  const { lastTerm: last_term, snapshotIndex: snapshot_index } = status;
-  const log = { commit_index: commitIndex, last_index: lastIndex, last_term, snapshot_index };
-  const own = { ...log, corrupt_entries: corruptEntries };
-  const work = {
-    format,
-    clock,
-    asleep,
-    counters,
-    ...loadOf(status.load),
-    ...storageOf(status),
-  };
-  return { id, region, part, state, role, term, ...own, ...work, ...seen };
-}
-
-/** What a node has measured of its storage. A prepared one knows only its size. */
-function storageOf({ measures }: Status): Partial<Member> {
-  const { storageBytes, storageLimitBytes, storageDeadBytes, damagedRows } = measures ?? {};
-  return {
-    ...(storageBytes !== undefined && { storage_bytes: storageBytes }),
-    ...(storageLimitBytes !== undefined && { storage_limit_bytes: storageLimitBytes }),
-    ...(storageDeadBytes !== undefined && { storage_dead_bytes: storageDeadBytes }),
-    ...(measures?.storageIsExhausted && { storage_exhausted: true }),
-    ...(damagedRows !== undefined && { damaged_rows: damagedRows }),
-    ...(measures?.archiveIsFailing && { archive_failing: true }),
-  };
-}
-
-function loadOf(load: LoadStatus): Partial<Member> {
-  return {
-    requests: load.requests,
-    waiting_readers: load.readers,
-    queued_bytes: load.queuedBytes,
-    uncommitted_bytes: load.uncommittedBytes,
-  };
-}
-
-/** The leader's view of a member. */
-function seenBy(leader: Status | null, id: NodeId): Partial<Member> {
+  const own = status === "unreachable" ? undefined : status;
   const peer = leader?.peers.find((candidate) => candidate.id === id);
-  if (peer === undefined) return {};
-  const { matchIndex: match_index, lag, silentMs: silent_ms, mode, appendShare: append_share } = peer;
-  // A leader that is new, or was restarted in its sleep, does not know the log of a voter that has not answered.
-  const isKnown = match_index > 0 || mode !== "probe" || peer.part === "learner";
-  const seen = { ...(isKnown && { match_index, lag }), silent_ms, mode, append_share };
-  const round_trip_ms = leader?.measures?.roundTripsMs?.[id];
-  const way = round_trip_ms === undefined ? {} : { round_trip_ms };
-  return { ...seen, ...way, ...(peer.part === "learner" && { caught_up: peer.caughtUp }) };
+  const facts = Object.entries(memberFacts).map(([name, { read }]) => [name, read({ own, peer, leader })]);
+  const state = own ? { state: own.phase } : { state: "unreachable", error: errors.get(id)?.message };
+  return { id, region, part, ...state, ...Object.fromEntries(facts) };
 }
+
+/** The reports about one member: its own, and the leader's view of it. Either may be missing. */
+interface Reports {
+  readonly own: Status | undefined;
+  readonly peer: PeerStatus | undefined;
+  readonly leader: Status | null;
+}
+
+function fact<S extends z.ZodType>(
+  type: S,
+  help: string,
+  read: (reports: Reports) => z.infer<S> | undefined,
+) {
+  return { schema: type.optional().describe(help), help, read };
+}
+
+/** A leader that is new, or was restarted in its sleep, does not know the log of a voter that has not answered yet. */
+const known = (peer: PeerStatus | undefined): PeerStatus | undefined =>
+  peer?.matchIndex === 0 && peer.mode === "probe" && peer.part !== "learner" ? undefined : peer;
+
+/**
+ * What is reported of a member: the type, the meaning and the source of each field. This table gives the JSON, its
+ * schema and its documentation, and the help of the metrics. A test keeps the client's `ClusterMember` equal to it.
+ */
+export const memberFacts = {
+  role: fact(
+    z.enum(["follower", "pre-candidate", "candidate", "leader"]),
+    "Its role in Raft.",
+    ({ own }) => own?.role,
+  ),
+  asleep: fact(z.boolean(), "Whether it sleeps until it is needed.", ({ own }) => own?.asleep),
+  term: fact(z.int(), "Its term.", ({ own }) => own?.currentTerm),
+  commit_index: fact(z.int(), "The last entry that it knows to be committed.", ({ own }) => own?.commitIndex),
+  last_index: fact(z.int(), "Its last entry.", ({ own }) => own?.lastIndex),
+  last_term: fact(
+    z.int(),
+    "The term of its last entry. The newest log has the highest last term, and then the highest last index.",
+    ({ own }) => own?.lastTerm,
+  ),
+  snapshot_index: fact(z.int(), "Its log is compacted up to this entry.", ({ own }) => own?.snapshotIndex),
+  format: fact(
+    z.int(),
+    "The newest format of entries that it understands. An older version has a lower one.",
+    ({ own }) => own?.format,
+  ),
+  clock: fact(
+    z.int(),
+    "Its clock when it answered, ms since the epoch. Timestamps, leases and times to live follow the leader's clock.",
+    ({ own }) => own?.clock,
+  ),
+  counters: fact(
+    z.object({ alarms: z.int(), calls: z.int(), rows: z.int() }),
+    "Alarms rung, calls to peers made and rows written since its object started.",
+    ({ own }) => own?.counters,
+  ),
+
+  requests: fact(z.int(), "Requests under way in it.", ({ own }) => own?.load.requests),
+  waiting_readers: fact(
+    z.int(),
+    "Reads that wait in it: for a majority, a commit, or the next record.",
+    ({ own }) => own?.load.readers,
+  ),
+  queued_bytes: fact(z.int(), "Bytes of its unanswered commands.", ({ own }) => own?.load.queuedBytes),
+  uncommitted_bytes: fact(
+    z.int(),
+    "Bytes that it has proposed as the leader, and not committed yet.",
+    ({ own }) => own?.load.uncommittedBytes,
+  ),
+
+  storage_bytes: fact(z.int(), "The size of its database.", ({ own }) => own?.measures?.storageBytes),
+  storage_limit_bytes: fact(
+    z.int(),
+    "At this size of its database, the cluster takes no more records and logs.",
+    ({ own }) => own?.measures?.storageLimitBytes,
+  ),
+  storage_dead_bytes: fact(
+    z.int(),
+    "About how many of its bytes are trimmed or deleted, and will be removed soon.",
+    ({ own }) => own?.measures?.storageDeadBytes,
+  ),
+  storage_exhausted: fact(
+    z.boolean(),
+    "Whether the platform has no more room for it, even below its limit.",
+    ({ own }) => own?.measures?.storageIsExhausted,
+  ),
+  damaged_rows: fact(
+    z.int(),
+    "Damaged rows in its database that are not repaired yet.",
+    ({ own }) => own?.measures?.damagedRows,
+  ),
+  corrupt_entries: fact(
+    z.int(),
+    "Entries that arrived damaged and were dropped, since its object started.",
+    ({ own }) => own?.corruptEntries,
+  ),
+  archive_failing: fact(
+    z.boolean(),
+    "Whether one of its calls to the archive failed within the last minute.",
+    ({ own }) => own?.measures?.archiveIsFailing,
+  ),
+
+  match_index: fact(
+    z.int(),
+    "Its log matches the leader's up to this entry.",
+    ({ peer }) => known(peer)?.matchIndex,
+  ),
+  lag: fact(z.int(), "Entries that it lacks, as the leader sees it.", ({ peer }) => known(peer)?.lag),
+  caught_up: fact(z.boolean(), "Only for a learner: whether it keeps up with new entries.", ({ peer }) =>
+    peer?.part === "learner" ? peer.caughtUp : undefined,
+  ),
+  mode: fact(
+    z.enum(["probe", "replicate", "snapshot"]).nullable(),
+    "How the leader sends to it: probes, entries, or a snapshot. Null for the leader.",
+    ({ peer }) => peer?.mode,
+  ),
+  silent_ms: fact(
+    z.number().nullable(),
+    "The time since its last answer to the leader. Null for the leader.",
+    ({ peer }) => peer?.silentMs,
+  ),
+  round_trip_ms: fact(
+    z.number(),
+    "The shortest of the leader's last 16 calls to it. Missing if the last call got no answer.",
+    ({ peer, leader }) => peer && leader?.measures?.roundTripsMs?.[peer.id],
+  ),
+  append_share: fact(
+    z.number().min(0).max(1),
+    "The share of the recent appends that entered near it.",
+    ({ peer }) => peer?.appendShare,
+  ),
+};
+
+const factSchemas = Object.fromEntries(
+  Object.entries(memberFacts).map(([name, { schema }]) => [name, schema]),
+) as { [Name in keyof typeof memberFacts]: (typeof memberFacts)[Name]["schema"] };
+
+const memberOutput = z
+  .object({
+    id: z.int().describe("The member's number. It is never used again."),
+    region: z.string().describe("Its location hint."),
+    part: z
+      .enum(["voter", "learner", "outgoing"])
+      .describe(
+        "`learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete.",
+      ),
+    state: z
+      .enum(["started", "prepared", "absent", "unreachable"])
+      .describe("`prepared`: it waits for the bootstrap to end. `absent`: it has no storage."),
+    error: z.string().optional().describe("Why it is `unreachable`, with the platform's message."),
+    ...factSchemas,
+  })
+  .openapi("Member", {
+    description: "A member, as it and the leader report it. What is not known is left out.",
+  });
+
+export type Member = z.infer<typeof memberOutput>;
+
+export const statusOutput = z
+  .object({
+    name: z.string().describe("The cluster's name."),
+    leader: z.int().nullable().describe("The node that leads in the newest term, if one reports that."),
+    term: z.int().describe("The newest term that a node knows."),
+    commit_index: z.int().describe("The highest commit index that a node knows."),
+    asleep: z.boolean().describe("The leader and all members that answer sleep, with the same log."),
+    storage_full: z
+      .boolean()
+      .describe("The leader refuses records and logs, because a member has no room for them."),
+    account_limit: z
+      .object({
+        name: z.enum(accountLimits).describe("`spending`, or a daily limit of the free plan."),
+        until: z.int().nullable().describe("Its end, ms since the epoch; null: not known."),
+        detail: z.string().describe("The limit in words."),
+      })
+      .optional()
+      .describe("The limit of the Cloudflare account that keeps nodes from answering."),
+    stopped_subscriptions: z
+      .array(z.string())
+      .describe(
+        "Subscriptions that have failed too often: only new records wake them. At most ten are named.",
+      ),
+    configuration: configurationOutput
+      .or(z.null())
+      .describe("The newest known configuration; null if no node can be reached."),
+    follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
+    last_transfer: z
+      .object({
+        to: z.int().describe("The node that is to lead."),
+        cause: z
+          .enum(["writers", "request"])
+          .describe("`writers`: most appends entered near that node. `request`: someone asked for it."),
+        at: z.int().describe("When it began, ms since the epoch."),
+      })
+      .nullable()
+      .describe("The last transfer of leadership that a running node remembers. It may have failed."),
+    members: z.array(memberOutput).describe("The state of each member."),
+  })
+  .openapi("ClusterStatus", {
+    example: {
+      ...{ name: "eu", leader: 1, term: 1, commit_index: 9, asleep: false, storage_full: false },
+      ...{ stopped_subscriptions: [], follows_writers: true, last_transfer: null },
+      configuration: configurationExample,
+      members: [{ id: 1, region: "weur", part: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
+    },
+  });

@@ -1,39 +1,205 @@
 import type { Counts, Durations, Measures, TenantMeasures } from "../../transport/status.ts";
-import type { Member } from "../clusters/status.ts";
+import { type Member, memberFacts } from "../clusters/status.ts";
+
+/** A node's state as a member, and what the node has counted. It has no measures if it does not answer. */
+type Measured = Measures & { readonly member: Member };
+
+/** The metrics of each node, in the order of the answer. docs/reference/metrics.md says what to do about each. */
+export const nodeMetrics: readonly Metric<Measured>[] = [
+  gauge("up", "Whether the member answers and takes part.", ({ member }) => member.state === "started"),
+  gauge(
+    "leader",
+    "Whether it reports itself as leader.",
+    ({ member: { role } }) => role && role === "leader",
+  ),
+  ofStatus("asleep"),
+  ofStatus("term"),
+  ofStatus("commit_index"),
+  ofStatus("last_index"),
+  ofStatus("snapshot_index"),
+  gauge("lag_entries", memberFacts.lag.help, ({ member }) => member.lag),
+  gauge("needs_snapshot", "Whether the leader sends it a snapshot.", ({ member: { mode } }) =>
+    mode === undefined ? mode : mode === "snapshot",
+  ),
+  gauge("round_trip_seconds", memberFacts.round_trip_ms.help, ({ member }) => seconds(member.round_trip_ms)),
+  ofStatus("requests"),
+  ofStatus("waiting_readers"),
+  ofStatus("queued_bytes"),
+  ofStatus("uncommitted_bytes"),
+
+  // The busiest tenants.
+  counter(
+    "tenant_work_seconds",
+    "Estimated processor time of a tenant's work",
+    byTenant(({ workMs }) => workMs / 1000),
+  ),
+  gauge(
+    "tenant_requests",
+    "A tenant's requests under way.",
+    byTenant(({ requests }) => requests),
+  ),
+  gauge(
+    "tenant_waiting",
+    "Work that waits because its tenant has used its share of the time.",
+    byTenant(({ waiting }) => waiting),
+  ),
+  gauge(
+    "tenant_queued_bytes",
+    "Bytes of a tenant's requests under way.",
+    byTenant(({ queuedBytes }) => queuedBytes),
+  ),
+  gauge(
+    "tenant_sockets",
+    "A tenant's WebSockets and event streams.",
+    byTenant(({ sockets = 0 }) => sockets),
+  ),
+
+  // Storage.
+  ofStatus("storage_bytes"),
+  ofStatus("storage_limit_bytes"),
+  ofStatus("storage_dead_bytes"),
+  gauge("storage_full", "Whether it refuses records, as the leader.", (node) => node.storageIsFull),
+  ofStatus("damaged_rows"),
+  counter("repaired_rows", "Damaged rows repaired from other members", (node) => node.repairedRows),
+  counter("broken_invariants", "Errors in the bookkeeping of its isolate", (node) => node.brokenInvariants),
+  counter("archive_failures", "Failed calls to the bucket of the archive", (node) => node.archiveFailures),
+  gauge("start_time_seconds", "When its object and its counters started, seconds since the epoch.", (node) =>
+    seconds(node.startedAt),
+  ),
+
+  // Service.
+  histogram(
+    "append_duration_seconds",
+    "The time from an append's arrival at the leader until a majority has it.",
+    (node) => node.appends,
+  ),
+  histogram(
+    "read_duration_seconds",
+    "The time from a read's arrival until its answer, without reads that wait for new records.",
+    (node) => node.reads,
+  ),
+  counter("appended_records", "Records acknowledged as the leader", (node) => node.records),
+  counter("appended_bytes", "Bytes of the records acknowledged as the leader", (node) => node.recordBytes),
+  counter("refusals", "Commands that the state of a log forbade, by reason,", (node) =>
+    by("reason", node.refusals),
+  ),
+  counter("failures", "Requests that it could not serve, by reason,", (node) => by("reason", node.failures)),
+
+  // Consensus.
+  counter("elections", "Elections in which it was a candidate", (node) => node.elections),
+  counter("leader_changes", "New leaders that it has heard of", (node) => node.leaderChanges),
+  counter("leaderless_seconds", "Seconds in which it knew no leader", (node) => seconds(node.leaderlessMs)),
+  counter("peer_call_failures", "Calls without an answer, by peer,", (node) => by("peer", node.lostCalls)),
+  counter("snapshot_segments", "Parts of snapshots sent to peers", (node) => node.snapshotSegments),
+  counter("corrupt_entries", "Entries that arrived damaged", ({ member }) => member.corrupt_entries),
+
+  // Cost.
+  counter("received_requests", "HTTP requests received", (node) => node.requests),
+  counter("socket_messages", "WebSocket messages received", (node) => node.socketMessages),
+  counter("alarms", "Alarms rung", ({ member }) => member.counters?.alarms),
+  counter("peer_calls", "Calls to peers made", ({ member }) => member.counters?.calls),
+  counter(
+    "rows_written",
+    "Rows written or removed, with index rows, and alarms set",
+    (node) => node.rowsWritten,
+  ),
+  counter("active_seconds", "Seconds in which it worked or waited for others", (node) =>
+    seconds(node.activeMs),
+  ),
+];
+
+/** The fields of a member that are a single number, or true or false. */
+type Plain = {
+  [Name in keyof typeof memberFacts]: Member[Name] extends Value ? Name : never;
+}[keyof typeof memberFacts];
+
+/** A gauge with the name, the meaning and the value of a field in the cluster's status. */
+function ofStatus(name: Plain): Metric<Measured> {
+  return gauge(name, memberFacts[name].help, ({ member }) => member[name]);
+}
+
+function byTenant(of: (used: TenantMeasures) => number): Metric<Measured>["of"] {
+  return ({ tenants = [] }) => tenants.map((used) => ({ labels: { tenant: used.tenant }, value: of(used) }));
+}
+
+const seconds = (ms: number | undefined): number | undefined => ms && ms / 1000;
 
 /** The text-based format of Prometheus, version 0.0.4. */
 export const expositionType = "text/plain; version=0.0.4; charset=utf-8";
 
-export type Labels = Readonly<Record<string, string | number>>;
+/** One metric of things of one kind, such as nodes or consumers. */
+export interface Metric<T> {
+  /** The name without the prefix of its kind. */
+  readonly name: string;
+  readonly type: "gauge" | "counter" | "histogram";
+  readonly help: string;
+  readonly of: (thing: T) => Value;
+}
 
-/** One line: `suffix` follows the metric's name. */
+/** A single value, or several samples. Undefined: the thing does not report it. */
+type Value = number | boolean | readonly Sample[] | undefined;
+
+type Labels = Readonly<Record<string, string | number>>;
+
+/** One line of a metric. `suffix` follows the metric's name. */
 interface Sample {
   readonly suffix?: string;
   readonly labels?: Labels;
   readonly value: number;
 }
 
-/** What is known of things of one kind. */
-export interface Metric<T> {
-  readonly name: string;
-  readonly type: "gauge" | "counter" | "histogram";
-  readonly help: string;
-  /** Empty if the thing does not report it. */
-  readonly of: (thing: T) => readonly Sample[];
+export function gauge<T>(name: string, help: string, of: Metric<T>["of"]): Metric<T> {
+  return { type: "gauge", name, help, of };
 }
 
-/** The metrics of these things. `labelsOf` tells one from another. */
+function counter(name: string, help: string, of: Metric<Measured>["of"]): Metric<Measured> {
+  return { type: "counter", name: `${name}_total`, help: `${help} since its object started.`, of };
+}
+
+function histogram(
+  name: string,
+  help: string,
+  of: (node: Measured) => Durations | undefined,
+): Metric<Measured> {
+  return { type: "histogram", name, help, of: (node) => durationSamples(of(node)) };
+}
+
+/** One sample for each count, named by `label`. */
+export function by(label: string, counts: Counts = {}): readonly Sample[] {
+  return Object.entries(counts).map(([about, value]) => ({ labels: { [label]: about }, value }));
+}
+
+/** A histogram in seconds. Each bucket counts all durations up to its bound. */
+function durationSamples(durations: Durations | undefined): readonly Sample[] {
+  if (durations === undefined) return [];
+  let count = 0;
+  const buckets = durations.counts.map((own, at) => {
+    count += own;
+    return { suffix: "_bucket", labels: { le: seconds(durations.boundsMs[at]) ?? "+Inf" }, value: count };
+  });
+  return [...buckets, { suffix: "_sum", value: durations.sumMs / 1000 }, { suffix: "_count", value: count }];
+}
+
+/** The text of these metrics for these things. `labelsOf` tells one thing from another. */
 export function exposition<T>(
+  prefix: string,
   metrics: readonly Metric<T>[],
   things: readonly T[],
   labelsOf: (thing: T) => Labels,
 ): string {
   if (things.length === 0) return "";
-  const families = metrics.map(({ name, type, help, of }) => {
-    const lines = things.flatMap((thing) => of(thing).map((sample) => lineOf(name, labelsOf(thing), sample)));
+  const families = metrics.map(({ name: own, type, help, of }) => {
+    const name = prefix + own;
+    const lines = things.flatMap((thing) =>
+      samplesOf(of(thing)).map((sample) => lineOf(name, labelsOf(thing), sample)),
+    );
     return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join("")}`;
   });
   return families.join("");
+}
+
+function samplesOf(value: Value = []): readonly Sample[] {
+  return typeof value === "object" ? value : [{ value: Number(value) }];
 }
 
 function lineOf(name: string, whose: Labels, { suffix = "", labels, value }: Sample): string {
@@ -43,222 +209,3 @@ function lineOf(name: string, whose: Labels, { suffix = "", labels, value }: Sam
 
 const escaped = (text: string | number): string =>
   String(text).replace(/[\\"]/g, "\\$&").replaceAll("\n", "\\n");
-
-/** One sample for each thing that was counted, named by `label`. */
-export function countSamples(label: string, counts: Counts): readonly Sample[] {
-  return Object.entries(counts).map(([about, value]) => ({ labels: { [label]: about }, value }));
-}
-
-/** A histogram in seconds. Its buckets count all durations up to their bound. */
-function durationSamples({ boundsMs, counts, sumMs }: Durations): readonly Sample[] {
-  let count = 0;
-  const buckets = counts.map((own, at) => {
-    count += own;
-    const bound = boundsMs[at];
-    return { suffix: "_bucket", labels: { le: bound === undefined ? "+Inf" : bound / 1000 }, value: count };
-  });
-  return [...buckets, { suffix: "_sum", value: sumMs / 1000 }, { suffix: "_count", value: count }];
-}
-
-/** A member's state, and what it has counted: nothing if it does not answer. */
-export interface Measured {
-  readonly member: Member;
-  readonly measures: Measures;
-}
-
-type Value = number | boolean | undefined;
-
-type MemberMetric = Metric<Measured>;
-
-const one = (value: Value): readonly Sample[] => (value === undefined ? [] : [{ value: Number(value) }]);
-
-/** Gives no samples of what is not reported. */
-const maybe = <T>(reported: T | undefined, samples: (reported: T) => readonly Sample[]): readonly Sample[] =>
-  reported === undefined ? [] : samples(reported);
-
-const secondsOf = (ms: number): readonly Sample[] => [{ value: ms / 1000 }];
-
-const metric = (
-  type: MemberMetric["type"],
-  name: string,
-  help: string,
-  of: MemberMetric["of"],
-): MemberMetric => ({
-  name: `timberline_node_${name}`,
-  type,
-  help,
-  of,
-});
-
-/** Of a member's state. */
-const gauge = (name: string, help: string, of: (member: Member) => Value): MemberMetric =>
-  metric("gauge", name, help, ({ member }) => one(of(member)));
-
-const counter = (name: string, help: string, of: MemberMetric["of"]): MemberMetric =>
-  metric("counter", `${name}_total`, `${help} since its object started.`, of);
-
-const byTenant =
-  (of: (used: TenantMeasures) => number): MemberMetric["of"] =>
-  ({ measures: { tenants = [] } }) =>
-    tenants.map((used) => ({ labels: { tenant: used.tenant }, value: of(used) }));
-
-/** The metrics of a member's busiest tenants. */
-const tenants: readonly MemberMetric[] = [
-  counter(
-    "tenant_work_seconds",
-    "Estimated processor time of a tenant's work",
-    byTenant(({ workMs }) => workMs / 1000),
-  ),
-  metric(
-    "gauge",
-    "tenant_requests",
-    "Requests of a tenant under way in it.",
-    byTenant(({ requests }) => requests),
-  ),
-  metric(
-    "gauge",
-    "tenant_waiting",
-    "Work that waits because its tenant has used its share of the time.",
-    byTenant(({ waiting }) => waiting),
-  ),
-  metric(
-    "gauge",
-    "tenant_queued_bytes",
-    "Bytes of a tenant's requests under way in it.",
-    byTenant(({ queuedBytes }) => queuedBytes),
-  ),
-  metric(
-    "gauge",
-    "tenant_sockets",
-    "WebSockets and event streams of a tenant at it.",
-    byTenant(({ sockets = 0 }) => sockets),
-  ),
-];
-
-const state: readonly MemberMetric[] = [
-  gauge("up", "Whether the member answers and takes part.", ({ state }) => state === "started"),
-  gauge("leader", "Whether it reports itself as leader.", ({ role }) => role && role === "leader"),
-  gauge("asleep", "Whether it does nothing until it is needed.", ({ asleep }) => asleep),
-  gauge("term", "Its term.", ({ term }) => term),
-  gauge("commit_index", "Its commit index.", (member) => member.commit_index),
-  gauge("last_index", "The end of its log.", ({ last_index }) => last_index),
-  gauge("snapshot_index", "Its log is compacted up to here.", ({ snapshot_index }) => snapshot_index),
-  gauge("lag_entries", "Entries that it lacks, as the leader sees it.", ({ lag }) => lag),
-  gauge("needs_snapshot", "Whether the leader sends it a snapshot.", ({ mode }) =>
-    mode === undefined ? mode : mode === "snapshot",
-  ),
-  metric(
-    "gauge",
-    "round_trip_seconds",
-    "The shortest of the leader's last calls to it.",
-    ({ member: { round_trip_ms } }) => maybe(round_trip_ms, secondsOf),
-  ),
-  gauge("requests", "Requests under way in it.", ({ requests }) => requests),
-  gauge("waiting_readers", "Reads that wait in it.", ({ waiting_readers }) => waiting_readers),
-  gauge(
-    "queued_bytes",
-    "Bytes of requests that wait for their turn, or are handed on.",
-    ({ queued_bytes }) => queued_bytes,
-  ),
-  gauge(
-    "uncommitted_bytes",
-    "Bytes that it has proposed and not committed.",
-    (member) => member.uncommitted_bytes,
-  ),
-];
-
-const storage: readonly MemberMetric[] = [
-  metric("gauge", "storage_bytes", "The size of its database.", ({ measures }) => one(measures.storageBytes)),
-  metric("gauge", "storage_limit_bytes", "At this size, the cluster takes no more records.", ({ measures }) =>
-    one(measures.storageLimitBytes),
-  ),
-  metric("gauge", "storage_dead_bytes", "Of its size, about how much will be removed soon.", ({ measures }) =>
-    one(measures.storageDeadBytes),
-  ),
-  metric("gauge", "storage_full", "Whether it refuses records, as the leader.", ({ measures }) =>
-    one(measures.storageIsFull),
-  ),
-  metric("gauge", "damaged_rows", "Damaged rows that no copy has replaced yet.", ({ measures }) =>
-    one(measures.damagedRows),
-  ),
-  counter("repaired_rows", "Damaged rows that copies of other members have replaced", ({ measures }) =>
-    one(measures.repairedRows),
-  ),
-  counter("broken_invariants", "Errors in the bookkeeping of its isolate", ({ measures }) =>
-    one(measures.brokenInvariants),
-  ),
-  counter("archive_failures", "Calls to the bucket of the archive that failed", ({ measures }) =>
-    one(measures.archiveFailures),
-  ),
-  metric(
-    "gauge",
-    "start_time_seconds",
-    "When its object started, and its counters with it: seconds since the epoch.",
-    ({ measures }) => maybe(measures.startedAt, secondsOf),
-  ),
-];
-
-const service: readonly MemberMetric[] = [
-  metric(
-    "histogram",
-    "append_duration_seconds",
-    "From an append's arrival at the leader until a majority has it.",
-    ({ measures }) => maybe(measures.appends, durationSamples),
-  ),
-  metric(
-    "histogram",
-    "read_duration_seconds",
-    "From a read's arrival until its answer, without reads that wait for new records.",
-    ({ measures }) => maybe(measures.reads, durationSamples),
-  ),
-  counter("appended_records", "Records acknowledged as the leader", ({ measures }) => one(measures.records)),
-  counter("appended_bytes", "Bytes of the records acknowledged as the leader", ({ measures }) =>
-    one(measures.recordBytes),
-  ),
-  counter("refusals", "Commands that the state of a log forbade, by reason,", ({ measures }) =>
-    countSamples("reason", measures.refusals ?? {}),
-  ),
-  counter("failures", "Requests that it could not serve, by reason,", ({ measures }) =>
-    countSamples("reason", measures.failures ?? {}),
-  ),
-];
-
-const consensus: readonly MemberMetric[] = [
-  counter("elections", "Elections in which it was a candidate", ({ measures }) => one(measures.elections)),
-  counter("leader_changes", "New leaders that it has heard of", ({ measures }) =>
-    one(measures.leaderChanges),
-  ),
-  counter("leaderless_seconds", "Seconds without a leader, as it saw it,", ({ measures }) =>
-    maybe(measures.leaderlessMs, secondsOf),
-  ),
-  counter("peer_call_failures", "Calls to peers without an answer, by peer,", ({ measures }) =>
-    countSamples("peer", measures.lostCalls ?? {}),
-  ),
-  counter("snapshot_segments", "Parts of snapshots sent to peers", ({ measures }) =>
-    one(measures.snapshotSegments),
-  ),
-  counter("corrupt_entries", "Damaged entries dropped", ({ member }) => one(member.corrupt_entries)),
-];
-
-const billed: readonly MemberMetric[] = [
-  counter("received_requests", "HTTP requests received", ({ measures }) => one(measures.requests)),
-  counter("socket_messages", "WebSocket messages received", ({ measures }) => one(measures.socketMessages)),
-  counter("alarms", "Alarms rung", ({ member }) => one(member.counters?.alarms)),
-  counter("peer_calls", "Calls to peers made", ({ member }) => one(member.counters?.calls)),
-  counter("rows_written", "Rows written or removed, with index rows, and alarms set", ({ measures }) =>
-    one(measures.rowsWritten),
-  ),
-  counter("active_seconds", "Seconds in which it worked or waited for others", ({ measures }) =>
-    maybe(measures.activeMs, secondsOf),
-  ),
-];
-
-/** In the order of the answer. docs/reference/metrics.md says what to do about each. */
-export const memberMetrics: readonly MemberMetric[] = [
-  ...state,
-  ...tenants,
-  ...storage,
-  ...service,
-  ...consensus,
-  ...billed,
-];
