@@ -47,10 +47,8 @@ const otherRoutes: readonly (readonly [readonly string[], () => Promise<Add>])[]
   [[`get ${cluster}`], async () => (await import("./clusters/status.ts")).statusRoute],
   [["get /v1/clusters"], async () => (await import("./clusters/clusters.ts")).listClustersRoute],
   [[`post ${cluster}/leader`], async () => (await import("./clusters/leadership.ts")).transferRoute],
-  [
-    [`post ${cluster}/members`, `delete ${cluster}/members/{id}`],
-    async () => (await import("./clusters/members.ts")).membersRoutes,
-  ],
+  [[`post ${cluster}/members`], async () => (await import("./clusters/members.ts")).changeMembersRoute],
+  [[`delete ${cluster}/members/{id}`], async () => (await import("./clusters/members.ts")).removeMemberRoute],
   [
     [`post ${cluster}/members/{id}/recover`],
     async () => (await import("./clusters/recovery.ts")).recoverRoute,
@@ -101,13 +99,10 @@ function pathBelowMount(request: Request, options?: { readonly env?: object }): 
   return (options?.env as Env | undefined)?.mount?.path ?? getPath(request);
 }
 
-/** The longest path for which similar ones are looked for, characters. No route has a longer one. */
+/** The longest path that gets a hint, characters. No route has a longer path. */
 const pathLengthMax = 2_000;
 
-/**
- * The problem for a request without a route: there is no such path, or it does not accept the method. Names similar
- * paths.
- */
+/** The problem for an unknown path, with a similar one as a hint, or for a method that the path does not accept. */
 function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): Problem {
   const { path, method } = c.req;
   const prefix = prefixOf(c.env);

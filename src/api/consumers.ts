@@ -19,7 +19,6 @@ import * as z from "../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../log/documents.ts";
 import { LEASE_MS_MAX } from "../log/limits.ts";
 import type { Consumer } from "../log/outcome.ts";
-import type { ConsumerCommand } from "../log/types.ts";
 import type { Document } from "../log/view.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import {
@@ -62,13 +61,75 @@ export function putConsumerRoute(routes: Routes, api: Api, scope: Scope): void {
     responses: { 200: { description: "It is written.", ...consumerAnswer }, ...errorResponses },
   };
   serve(routes, operation, async (c, { params: { log: name, consumer }, query, headers, body }) => {
-    const condition = { expectedVersion: expectedVersion(headers) };
-    const change = changeOf(body);
-    const command = { kind: "consumer", name, consumer, ...change, ...condition } as const;
+    const { position = null, lease, holder = lease?.holder ?? null } = body;
+    const change = {
+      position,
+      holder,
+      leaseMs: lease?.ttl_ms ?? null,
+      expectedVersion: expectedVersion(headers),
+    };
+    const command = { kind: "consumer", name, consumer, ...change } as const;
     const outcome = await carryOut(await visit(c, api, query.timeout_ms), command);
     if (outcome.consumer === null) throw consumerNotFound(name, consumer);
     return c.json(consumerOf(consumer, outcome.consumer), 200, { ETag: versionTag(outcome.consumer) });
   });
+}
+
+/** The body that moves, leases or releases a consumer. */
+const consumerInput = z
+  .strictObject({
+    position: z
+      .int()
+      .min(0)
+      .optional()
+      .describe(
+        "The next record that it wants. Without it, a new consumer begins at the log's earliest record.",
+      ),
+    lease: z
+      .strictObject({
+        holder: leaseHolder,
+        ttl_ms: z
+          .int()
+          .min(0)
+          .max(LEASE_MS_MAX)
+          .describe("How long the lease lasts from now, by the leader's clock. 0 releases it."),
+      })
+      .optional()
+      .describe("Takes, prolongs or releases the lease."),
+    holder: leaseHolder
+      .optional()
+      .describe(
+        "The holder of the lease under which the position moves. Not with `lease`, which names it too.",
+      ),
+  })
+  .refine(({ position, lease }) => position !== undefined || lease !== undefined, "needs position or lease")
+  .refine(
+    ({ lease, holder }) => lease === undefined || holder === undefined,
+    "takes lease or holder, not both",
+  )
+  .openapi("ConsumerInput", { example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
+
+/** The version of a consumer that a write expects. */
+const versionHeaders = z.object({
+  "if-match": z
+    .string()
+    .regex(/^"[1-9][0-9]{0,15}"$/, "must be one version: the ETag of the consumer")
+    .transform((tag) => Number(tag.slice(1, -1)))
+    .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
+    .optional()
+    .openapi({ type: "string", description: "Only if this is its version (its `ETag`)." }),
+  "if-none-match": z.literal("*").optional().describe("Only if there is no such consumer."),
+});
+
+/** The version that a write expects. 0: the consumer must not exist. Null: any version. Throws the problem `invalid-request`. */
+function expectedVersion({
+  "if-match": version,
+  "if-none-match": none,
+}: z.infer<typeof versionHeaders>): number | null {
+  if (version !== undefined && none !== undefined) {
+    throw invalidRequest("header", [{ path: ["if-none-match"], message: "contradicts If-Match: give one" }]);
+  }
+  return none === undefined ? (version ?? null) : 0;
 }
 
 /** `GET …/logs/{log}/consumers/{consumer}`. */
@@ -95,35 +156,34 @@ export function getConsumerRoute(routes: Routes, api: Api, scope: Scope): void {
   });
 }
 
-/** A consumer. */
+const example = {
+  name: "billing",
+  position: 0,
+  version: 7,
+  lease: { holder: "worker-1", until: 1767225630000 },
+};
+
 export const consumerOutput = z
   .object({
-    name: z.string().openapi({ description: "Its name." }),
-    position: z.int().min(0).openapi({ description: "The next record that it wants." }),
-    version: z.int().min(1).openapi({
-      description:
-        "Grows with each write. It is the version to expect in the next write, a fencing token for the lease, and a `min_index`.",
-    }),
+    name: z.string().describe("The consumer's name."),
+    position: z.int().min(0).describe("The next record that it wants."),
+    version: z
+      .int()
+      .min(1)
+      .describe(
+        "The version grows with each write. It serves as `If-Match` of the next write, as a fencing token for the lease, and as a `min_index`.",
+      ),
     lease: z
       .object({
-        holder: z.string().openapi({ description: "The worker that has the lease." }),
-        until: z.int().openapi({ description: "ms since the epoch, on the leader's clock" }),
+        holder: z.string().describe("The worker that has the lease."),
+        until: z.int().describe("The end of the lease, ms since the epoch, on the leader's clock."),
       })
       .nullable()
-      .openapi({
-        description: "The holder, and until when. A lease that is over is shown until the next write.",
-      }),
+      .describe("The holder, and until when. A lease that is over is shown until the next write."),
   })
-  .openapi("Consumer", {
-    example: {
-      name: "billing",
-      position: 0,
-      version: 7,
-      lease: { holder: "worker-1", until: 1767225630000 },
-    },
-  });
+  .openapi("Consumer", { example });
 
-export type ConsumerOutput = z.infer<typeof consumerOutput>;
+type ConsumerOutput = z.infer<typeof consumerOutput>;
 
 /** A consumer's version, for `If-Match` (RFC 9110 §8.8.3). */
 const versionTag = ({ version }: Pick<Consumer, "version">): string => `"${version}"`;
@@ -152,23 +212,16 @@ const listQuery = z.strictObject({
   ...consistencyQuery,
   limit: naturalParameter(1, 1_000)
     .default(100)
-    .openapi({ description: "Consumers, at most.", default: 100 }),
-  cursor: z.string().optional().openapi({ description: "The `cursor` of the page before." }),
+    .openapi({ description: "The most consumers in a page.", default: 100 }),
+  cursor: z.string().optional().describe("The `cursor` of the page before."),
 });
 
 const consumersOutput = z
   .object({
     consumers: z.array(consumerOutput),
-    cursor: z.string().nullable().openapi({ description: "Asks for the next page; null on the last one." }),
+    cursor: z.string().nullable().describe("Asks for the next page; null on the last one."),
   })
-  .openapi("Consumers", {
-    example: {
-      consumers: [
-        { name: "billing", position: 0, version: 7, lease: { holder: "worker-1", until: 1767225630000 } },
-      ],
-      cursor: null,
-    },
-  });
+  .openapi("Consumers", { example: { consumers: [example], cursor: null } });
 
 /** `GET …/logs/{log}/consumers`. */
 export function listConsumersRoute(routes: Routes, api: Api, scope: Scope): void {
@@ -192,7 +245,7 @@ export function listConsumersRoute(routes: Routes, api: Api, scope: Scope): void
   };
   serve(routes, operation, async (c, { params, query: { limit, cursor, ...options } }) => {
     const after = cursor === undefined ? null : consumerKey(nameIn(cursor, consumerName));
-    // One more shows whether there are more.
+    // One extra consumer shows whether a next page exists.
     const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
     const at = await visit(c, api, options.timeout_ms);
     const documents = await consumerDocuments(at, params.log, asked, options);
@@ -200,68 +253,6 @@ export function listConsumersRoute(routes: Routes, api: Api, scope: Scope): void
     const last = documents.length > limit ? consumers.at(-1) : undefined;
     return c.json({ consumers, cursor: last === undefined ? null : cursorOf(last.name) }, 200);
   });
-}
-
-/** The body that moves, leases or releases a consumer. */
-const consumerInput = z
-  .strictObject({
-    position: z.int().min(0).optional().openapi({
-      description: "The next record that it wants. A new consumer without one begins at the log's earliest.",
-    }),
-    lease: z
-      .strictObject({
-        holder: leaseHolder,
-        ttl_ms: z.int().min(0).max(LEASE_MS_MAX).openapi({
-          description: "From now on, by the leader's clock; 0 releases the lease.",
-        }),
-      })
-      .optional()
-      .openapi({ description: "Takes, prolongs or releases the lease." }),
-    holder: leaseHolder.optional().openapi({
-      description:
-        "The holder of the lease under which the position moves. Not with `lease`, which names it too.",
-    }),
-  })
-  .refine(({ position, lease }) => position !== undefined || lease !== undefined, "needs position or lease")
-  .refine(
-    ({ lease, holder }) => lease === undefined || holder === undefined,
-    "takes lease or holder, not both",
-  )
-  .openapi("ConsumerInput", { example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
-
-/** The version of a consumer that a write expects. */
-const versionHeaders = z.object({
-  "if-match": z
-    .string()
-    .regex(/^"[1-9][0-9]{0,15}"$/, "must be one version: the ETag of the consumer")
-    .transform((tag) => Number(tag.slice(1, -1)))
-    .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
-    .optional()
-    .openapi({ type: "string", description: "Only if this is its version (its `ETag`)." }),
-  "if-none-match": z.literal("*").optional().openapi({ description: "Only if there is no such consumer." }),
-});
-
-/** The version that a write expects, 0: none; null: any. Throws the problem `invalid-request`. */
-function expectedVersion({
-  "if-match": version,
-  "if-none-match": none,
-}: z.infer<typeof versionHeaders>): number | null {
-  if (version !== undefined && none !== undefined) {
-    throw invalidRequest("header", [{ path: ["if-none-match"], message: "contradicts If-Match: give one" }]);
-  }
-  return none === undefined ? (version ?? null) : 0;
-}
-
-/** The change that a body asks for. */
-function changeOf(
-  input: z.infer<typeof consumerInput>,
-): Pick<ConsumerCommand, "position" | "holder" | "leaseMs"> {
-  const { position, lease, holder } = input;
-  return {
-    position: position ?? null,
-    holder: lease?.holder ?? holder ?? null,
-    leaseMs: lease?.ttl_ms ?? null,
-  };
 }
 
 const deleteQuery = z.strictObject({
@@ -315,8 +306,8 @@ export function deleteConsumerRoute(routes: Routes, api: Api, scope: Scope): voi
 }
 
 /**
- * The version of a consumer without a lease. Only the leader's clock tells whether a lease is in force, and a deletion
- * does not check that. So the lease is released first, which the leader refuses to all but its holder.
+ * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells whether a lease
+ * is in force, and a deletion does not check that. A release does: the leader allows it only to the holder.
  */
 async function released(
   at: Visit,
@@ -362,7 +353,6 @@ async function consumerDocument(
   throw consumerNotFound(name, consumer);
 }
 
-/** The problem for a consumer that does not exist. */
 function consumerNotFound(name: string, consumer: string): Problem {
   return new Problem("consumer-not-found", `The log ${name} has no consumer ${consumer}.`);
 }

@@ -19,7 +19,7 @@ import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
 const backupQuery = z.strictObject({
   ...deadlineQuery,
   after: naturalParameter().default(0).openapi({
-    description: "Go on with a backup that was cut off: the last index of its last whole part.",
+    description: "Continues a backup that was cut off. Give the last index of its last whole part.",
     default: 0,
   }),
 });
@@ -34,7 +34,7 @@ export function backupRoute(routes: Routes, api: Api): void {
       operationId: "backupCluster",
       summary: "Back up a cluster",
       description:
-        "All that the cluster has at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests.",
+        "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests.",
       tags: ["clusters"],
       allows: "admin",
       params: z.object({ cluster: clusterName }),
@@ -69,9 +69,9 @@ export function backupRoute(routes: Routes, api: Api): void {
 }
 
 /**
- * A cluster has nothing of its own from its beginning, and compaction may remove any row. So its first backup creates a log
- * that is never deleted, and whose time of creation all replicas keep. 0 if there is no room for it: a full cluster must be
- * backed up before it is trimmed.
+ * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. Compaction may
+ * remove any row, so the first backup creates a log that is never deleted, and all replicas keep its time of creation.
+ * Returns 0 if there is no room for that log: a full cluster must be backed up before it is trimmed.
  */
 async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
   try {
@@ -87,35 +87,34 @@ const partBytesMax = 1_048_576;
 const partRowsMax = 5_000;
 
 /**
- * Each question is a subrequest, and a request of the Worker may have 1,000 of them on the free plan. A volume that was begun is
- * read to its end.
+ * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A volume that was begun is still read
+ * to its end.
  */
-const questionsMax = 900;
+const queriesMax = 900;
 
 /**
- * Reads the parts of a backup from the nodes. Rows are read as they are at that moment, and never one that a committed entry has
- * replaced. So the cluster is whole once a page reaches the newest entry that its node has committed, if no page came from a node
- * that had fewer than the one before.
+ * Reads the parts of a backup from the nodes. A page has the rows as they are at that moment, without rows that a committed entry
+ * has replaced. The backup is complete once a page reaches its node's commit index. No page may come from a node that is behind
+ * the node before.
  */
 export class BackupSource {
-  /** Each question has a deadline of its own. */
+  /** Each query has a deadline of its own. */
   readonly #visit: () => Promise<Visit>;
-  #questions = 0;
-  /** Records that were trimmed up to here may be missing, so the backup must go on to it. */
+  #queries = 0;
+  /** The backup must reach this index, because records that were trimmed before it may be missing. */
   #endMin = 0;
 
   constructor(visit: () => Promise<Visit>) {
     this.#visit = visit;
   }
 
-  /** The next rows. */
   async rowsAfter(after: Index, consistency: Parameters<typeof ask>[2]): Promise<QueryAnswer<Rows>> {
-    this.#questions += 1;
+    this.#queries += 1;
     const query = { kind: "rows", after, bytesMax: partBytesMax, countMax: partRowsMax } as const;
     return ask(await this.#visit(), query, consistency);
   }
 
-  /** The backup after an index, whose next rows are `first`. Ends early if it takes too many questions. */
+  /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
   async *partsAfter(
     after: Index,
     first: QueryAnswer<Rows>,
@@ -123,7 +122,7 @@ export class BackupSource {
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { api, cluster } = await this.#visit();
     const { recoveryTerm } = api.roster.mark(cluster);
-    // Entries that a part has already may be lost since, so what comes after must not follow them.
+    // A recovery may lose entries that earlier parts contain. Later parts must not continue such a history.
     const requireOneHistory = (): void => {
       if (api.roster.mark(cluster).recoveryTerm !== recoveryTerm)
         throw new Error("the cluster lost entries while it was backed up");
@@ -136,7 +135,7 @@ export class BackupSource {
         requireOneHistory();
         yield encodePart(part);
         if (part.kind === "rows") reached = part.upTo;
-        if (part.kind === "rows" && reached < page.index && this.#questions >= questionsMax) return;
+        if (part.kind === "rows" && reached < page.index && this.#queries >= queriesMax) return;
       }
       const endMin = Math.max(page.index, this.#endMin);
       if (reached === endMin) break;
@@ -163,7 +162,7 @@ export class BackupSource {
   async *#archived({ log, volume }: ArchiveEntry, index: Index): AsyncGenerator<Part, void, undefined> {
     const { from, until } = volume;
     for (let next = from; next < until; ) {
-      this.#questions += 1;
+      this.#queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: partBytesMax } as const;
       const answer = await ask(await this.#visit(), query, { consistency: "local", min_index: index });
       const { result } = answer;

@@ -45,10 +45,9 @@ const clusterInput = z
       .max(NODES_MAX)
       .refine((list) => isClusterSize(list.length), "must be an odd number of regions")
       .optional()
-      .openapi({
-        description:
-          "Where the nodes live, by their numbers: 1, 3, 5 or 7, repeats allowed. By default as `main`. Nodes for `sam`, `afr` and `me` start in other regions.",
-      }),
+      .describe(
+        "The region of each node: 1, 3, 5 or 7 regions, which may repeat. By default, the regions of `main`. Nodes for `sam`, `afr` and `me` start in other regions.",
+      ),
   })
   .openapi("ClusterInput", { example: { regions: ["weur", "eeur", "enam"] } });
 
@@ -81,7 +80,7 @@ export function bootstrapRoute(routes: Routes, api: Api): void {
   });
 }
 
-/** Nodes first, the catalogue last, so that a listed cluster can serve. */
+/** Sets up the nodes first and the catalogue last, so that a listed cluster can serve. */
 async function put(
   { directory, world }: Api,
   call: Call,
@@ -92,7 +91,7 @@ async function put(
   if (listed !== null && listed.eraseAt !== null)
     throw new Problem(
       "cluster-deleted",
-      `The name ${name} was that of a deleted cluster, and is not used again. Choose another.`,
+      `The name ${name} belongs to a deleted cluster, and is not used again. Choose another.`,
     );
   const there = name === MAIN ? mainCluster(call.env) : (listed?.cluster ?? null);
   const cluster = clusterOf(name, asked ?? there?.regions ?? mainRegions(call.env));
@@ -127,7 +126,7 @@ export function listClustersRoute(routes: Routes, api: Api): void {
       deleted: z
         .enum(["true", "false"])
         .default("false")
-        .openapi({ description: "`true`: only the deleted clusters that can still be taken back." }),
+        .describe("`true`: only the deleted clusters that can still be taken back."),
     }),
     responses: {
       200: { description: "The clusters.", content: { "application/json": { schema: clustersOutput } } },
@@ -155,7 +154,7 @@ export function deleteClusterRoute(routes: Routes, api: Api): void {
     operationId: "deleteCluster",
     summary: "Delete a cluster",
     description:
-      "With all its logs and its archive. It can be taken back until its nodes erase all that they hold, soon after `erased_at`. Backups stay. Its name is not used again. After a failure, send the same request again.",
+      "All its logs and its archive go too. The cluster can be taken back until its nodes erase all that they hold, soon after `erased_at`. Backups stay. Its name is not used again. After a failure, send the same request again.",
     problems: ["cluster-needed", "deletion-not-confirmed", "deletion-incomplete"] as const,
     query: z.strictObject({
       ...deadlineQuery,
@@ -186,7 +185,7 @@ export function undeleteClusterRoute(routes: Routes, api: Api): void {
     operationId: "undeleteCluster",
     summary: "Take a deleted cluster back",
     description:
-      "With all that it had, until its nodes erase it, soon after `erased_at`. After a failure, send the same request again.",
+      "The cluster comes back with all that it had. That works until its nodes erase it, soon after `erased_at`. After a failure, send the same request again.",
     problems: ["cluster-deleted", "cluster-needed", "deletion-incomplete"] as const,
     query: z.strictObject(deadlineQuery),
     responses: {

@@ -9,42 +9,36 @@ export const configurationExample = {
   ...{ fault_tolerance: 1, forced: null },
 };
 
-/** The members of a cluster, by its log. */
+/** The members of a cluster, as its Raft log names them. */
 export const configurationOutput = z
   .object({
-    index: z.int().openapi({
-      description: "The index of its entry: the `expected_index` of the next change.",
-    }),
-    state: z.enum(["stable", "learning", "joint"]).openapi({
-      description:
+    index: z.int().describe("The index of its entry: the `expected_index` of the next change."),
+    state: z
+      .enum(["stable", "learning", "joint"])
+      .describe(
         "`stable`: no change is under way; `learning`: new members receive the log; `joint`: the old and the new voters decide together.",
-    }),
-    voters: ids.openapi({ description: "They elect and commit. While `joint`, the new voters." }),
-    outgoing: ids.openapi({
-      description: "While `joint`: the old voters. A majority of them is needed too.",
-    }),
-    learners: ids.openapi({
-      description: "They become voters by themselves, together, once they have caught up.",
-    }),
-    leaving: ids.openapi({ description: "Voters that leave when the learners become voters." }),
-    fault_tolerance: z.int().openapi({
-      description:
-        "Voters that may fail while the others continue to serve. An even number of voters tolerates no more failures than one voter less.",
-    }),
+      ),
+    voters: ids.describe("Voters elect the leader and commit entries. While `joint`, the new voters."),
+    outgoing: ids.describe("While `joint`: the old voters. A majority of them is needed too."),
+    learners: ids.describe("Learners become voters by themselves, together, once they have caught up."),
+    leaving: ids.describe("Voters that leave when the learners become voters."),
+    fault_tolerance: z
+      .int()
+      .describe(
+        "How many voters may fail while the others continue to serve. An even number of voters tolerates no more failures than one voter less.",
+      ),
     forced: z
       .object({
-        lost: ids.openapi({ description: "Their numbers." }),
-        at: z.int().openapi({ description: "Milliseconds since the epoch." }),
+        lost: ids.describe("The members that were given up."),
+        at: z.int().describe("The time of the recovery, ms since the epoch."),
       })
       .nullable()
-      .openapi({
-        description:
-          "Set if a lost quorum forced this configuration, until the next change: the members that were given up. Entries that only they held are lost.",
-      }),
+      .describe(
+        "Set if a recovery forced this configuration, until the next change. Entries that only the lost members held are gone.",
+      ),
   })
   .openapi("Configuration", { example: configurationExample });
 
-/** A configuration, as callers see it. */
 export function configurationOf(
   configuration: Configuration,
   index: Index,

@@ -18,21 +18,21 @@ import type { Status } from "../../transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../transport/time.ts";
 import { surveyCluster } from "./status.ts";
 
-/** Between two checks whether the member leads, ms. */
+/** The pause between two checks for the new leader, ms. */
 const pollMs = 50;
-/** How often the leader is asked, at most. */
+/** The most attempts at one transfer. */
 const asksMax = 3;
 
 const leaderInput = z
   .strictObject({
-    node: z.int().min(1).openapi({ description: "The number of the member that becomes the leader." }),
+    node: z.int().min(1).describe("The number of the member that becomes the leader."),
   })
   .openapi("LeaderInput", { example: { node: 2 } });
 
 export const leaderOutput = z
   .object({
-    leader: z.int().openapi({ description: "The member that leads." }),
-    term: z.int().openapi({ description: "Its term." }),
+    leader: z.int().describe("The member that leads."),
+    term: z.int().describe("Its term."),
   })
   .openapi("Leader", { example: { leader: 2, term: 2 } });
 
@@ -63,9 +63,9 @@ export function transferRoute(routes: Routes, api: Api): void {
 }
 
 /**
- * Asks, and asks again once the leader has given the transfer up, which it does after an election timeout. Only a few
- * times, because a member that takes over and fails costs an election each time. Throws the problems `transfer-failed`,
- * and those of `Router.transfer`.
+ * Asks the leader for the transfer. The leader gives up after an election timeout, and is then asked again. There are few
+ * attempts, because a member that takes over and fails costs an election each time. Throws the problem `transfer-failed`,
+ * and the problems of `Router.transfer`.
  */
 async function transfer(
   api: Api,
@@ -83,7 +83,7 @@ async function transfer(
   throw new Problem("transfer-failed", `Node ${to} did not become the leader.`);
 }
 
-/** The term in which a member leads, once it does; null: it does not before `until`. */
+/** Waits until a member leads, and returns its term. Null: it does not lead before `until`. */
 async function termLed(
   { world, roster }: Api,
   call: Call,
@@ -102,11 +102,11 @@ async function termLed(
   return null;
 }
 
-const timeoutMs = 10_000;
+const abortTimeoutMs = 10_000;
 
 /**
- * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`. With `leader` as the id it is for people who want to see the
- * others take over: it tells which node leads next, and the Worker's log says it too. Local clusters only.
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`. Only a local cluster has this route. The id `leader` is
+ * for people who want to see the others take over: the answer and the Worker's log then name the next leader.
  */
 export function abortRoute(routes: Routes, api: Api): void {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
@@ -114,7 +114,7 @@ export function abortRoute(routes: Routes, api: Api): void {
     if (!isLocal(c.env)) return c.notFound();
     await authorize(c, "admin", "");
     const { id } = validated(params, "path", c.req.param());
-    const call = callOf(c, api.world, timeoutMs);
+    const call = callOf(c, api.world, abortTimeoutMs);
     const cluster = await api.directory.resolve(call, MAIN);
     if (id === "leader") await keepAwake({ api, call, cluster });
     const seen = await surveyCluster(api, call, cluster);
@@ -127,7 +127,7 @@ export function abortRoute(routes: Routes, api: Api): void {
     console.log(`Node ${node}, the leader, crashed.`);
     const { identity, currentTerm: term } = await successor({ api, call, cluster }, seen.leader.currentTerm);
     console.log(`Node ${identity.id} leads now, in term ${term}.`);
-    // In a terminal, the next prompt begins a line.
+    // The line end puts the next prompt of a terminal on a line of its own.
     const told = `${JSON.stringify({ crashed: node, leader: identity.id, term })}\n`;
     return c.body(told, 200, { "Content-Type": "application/json" });
   });

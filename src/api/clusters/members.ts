@@ -24,11 +24,13 @@ const expectedIndex =
 
 const membersInput = z
   .strictObject({
-    add: z.array(placeInput).max(NODES_MAX).default([]).openapi({
-      description: "New nodes, and their regions. Nodes for `sam`, `afr` and `me` start in other regions.",
-    }),
-    remove: nodeIds(NODES_MAX).default([]).openapi({ description: "Numbers of members." }),
-    expected_index: z.int().min(0).optional().openapi({ description: expectedIndex }),
+    add: z
+      .array(placeInput)
+      .max(NODES_MAX)
+      .default([])
+      .describe("New nodes, and their regions. Nodes for `sam`, `afr` and `me` start in other regions."),
+    remove: nodeIds(NODES_MAX).default([]).describe("Numbers of members."),
+    expected_index: z.int().min(0).optional().describe(expectedIndex),
   })
   .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
   .openapi("MembersInput", { example: { add: [{ region: "eeur" }], remove: [1] } });
@@ -36,9 +38,7 @@ const membersInput = z
 export const membersOutput = z
   .object({
     configuration: configurationOutput,
-    added: z
-      .array(z.int())
-      .openapi({ description: "The numbers of the new nodes, in the order of the request." }),
+    added: z.array(z.int()).describe("The numbers of the new nodes, in the order of the request."),
   })
   .openapi("Members", {
     example: {
@@ -66,13 +66,8 @@ const responses = {
   ...errorResponses,
 };
 
-export function membersRoutes(routes: Routes, api: Api): void {
-  changeMembersRoute(routes, api);
-  removeMemberRoute(routes, api);
-}
-
 /** `POST …/clusters/{cluster}/members` (paper §6). */
-function changeMembersRoute(routes: Routes, api: Api): void {
+export function changeMembersRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "post" as const,
     path: "/v1/clusters/{cluster}/members",
@@ -99,7 +94,7 @@ function changeMembersRoute(routes: Routes, api: Api): void {
 }
 
 /** `DELETE …/clusters/{cluster}/members/{id}`. */
-function removeMemberRoute(routes: Routes, api: Api): void {
+export function removeMemberRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "delete" as const,
     path: "/v1/clusters/{cluster}/members/{id}",
@@ -138,10 +133,9 @@ async function change(
 const indexOrNull = (value: number | undefined): Index | null =>
   value === undefined ? null : toIndex(value);
 
-/** The pause before a change is tried again that came too early, or was overtaken, ms. */
+/** The pause between two attempts to change the members, ms. */
 const retryMs = 50;
 
-/** A requested change of members. */
 interface AskedChange {
   /** The regions of the nodes to add. */
   readonly regions: readonly string[];
@@ -176,7 +170,7 @@ async function changeMembers(
 }
 
 /**
- * Two steps, like the bootstrap. First, new nodes are set up: they know their cluster, are not members of it, and stay
+ * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their cluster, are not members of it, and stay
  * silent. Then the leader is asked for the change, but only from the configuration that they were set up with. If the
  * change never happens, such a node does no harm, and the next change finds it again.
  */
@@ -209,7 +203,7 @@ function assertSize({ voters, learners }: Configuration, { regions, remove }: As
   if (size < 1 || size > NODES_MAX) throw clusterSize(size);
 }
 
-/** Skips a number that belongs to a node in another region, whose change never happened. */
+/** Sets up the new nodes. A number is skipped if a change that never happened left a node with it in another region. */
 async function setUpEach(
   nodes: Nodes,
   { name: cluster, regions: bootstrapRegions }: Cluster,
@@ -240,7 +234,7 @@ function refusalProblem(cluster: Cluster, asked: AskedChange, refused: MembersRe
     case "used-id":
       throw new Error("a number of the leader's own choice was used before");
     case "stale-configuration": {
-      const detail = `The configuration in force is that of index ${refused.configurationIndex}.`;
+      const detail = `The configuration in force has the index ${refused.configurationIndex}.`;
       return new Problem("stale-configuration", detail, { members: { configuration } });
     }
     case "no-such-member": {

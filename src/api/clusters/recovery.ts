@@ -21,12 +21,12 @@ const membersMax = 2 * NODES_MAX;
 
 const recoveryInput = z
   .strictObject({
-    lost: nodeIds(membersMax).openapi({
-      description: "All other members of the node's configuration, whether they work or not.",
-    }),
-    accept_data_loss: z.literal(true).openapi({
-      description: "Acknowledged entries that this node does not hold are lost for ever.",
-    }),
+    lost: nodeIds(membersMax).describe(
+      "All other members of the node's configuration, whether they work or not.",
+    ),
+    accept_data_loss: z
+      .literal(true)
+      .describe("Acknowledged entries that this node does not hold are lost for good."),
   })
   .openapi("RecoveryInput", { example: { lost: [2, 3], accept_data_loss: true } });
 
@@ -50,7 +50,7 @@ export function recoverRoute(routes: Routes, api: Api): void {
     operationId: "recoverMember",
     summary: "Force the only survivor to continue, and lose data",
     description:
-      "Only after a majority was lost for good. Makes the member the only voter, with the entries that it holds. Entries that it lacks are lost, acknowledged or not. Members that were given up and come back stop for good as soon as they reach this one. What they acknowledge until then is lost. It needs no majority, but other clusters than `main` are looked up in `main`, which must serve.",
+      "Only after a majority was lost for good. Makes the member the only voter, with the entries that it holds. Entries that it lacks are lost, acknowledged or not. Members that were given up and come back stop for good as soon as they reach this one. What they acknowledge until then is lost. The request needs no majority. For a cluster other than `main`, `main` must serve, because it has the list of clusters.",
     tags: ["clusters"],
     allows: "admin" as const,
     problems: [
@@ -94,8 +94,8 @@ async function recover(
 }
 
 /**
- * The address of a node, by the nodes that can be reached. An unknown number is not tried, because that would create
- * its object, in the wrong place.
+ * Finds a node's address by asking the nodes that can be reached. An unknown number is not tried, because that would create
+ * its object in the wrong place.
  */
 async function findNode(
   { roster, world }: Api,
@@ -128,7 +128,7 @@ function refusalProblem(
       return new Problem("recovery-half-snapshot", "The node holds only a part of a snapshot.");
     case "other-members": {
       const members = membersOf(inForce).join(", ");
-      const detail = `The members, as the node knows them, are ${members}: name all but itself.`;
+      const detail = `The members, as the node knows them, are ${members}: name all of them except the node itself.`;
       return new Problem("recovery-members-differ", detail, { members: { configuration } });
     }
   }

@@ -42,7 +42,7 @@ export function restoreRoute(routes: Routes, api: Api): void {
       operationId: "restoreLogs",
       summary: "Bring back logs",
       description:
-        "A few steps of `timberline restore` or `timberline import`, which make them. A log gets its records with their places, times and producers, and takes no others until it is whole. Steps that were done already change nothing, so the same request can be sent again.",
+        "The body has a few steps, which `timberline restore` or `timberline import` makes. A log gets its records with their sequence numbers, times and producers. It takes no other records until it is whole. Steps that were done already change nothing, so the same request can be sent again.",
       tags: ["clusters"],
       allows: "admin",
       problems: [
@@ -80,15 +80,15 @@ export function restoreRoute(routes: Routes, api: Api): void {
   );
 }
 
-/** Bytes of one request: room for the largest batch. */
+/** The largest body. It has room for the largest batch. */
 export const RESTORE_BODY_BYTES_MAX = 2 * ENTRY_BYTES_MAX;
 
 const natural = z.int().min(0);
 const seq = natural.max(RESTORED_SEQ_MAX).transform(toSeq);
 const time = natural.max(EXPIRES_AT_MAX);
-const bound = z.int().min(0).nullable();
+const bound = natural.nullable();
 const text = z.string().refine((value) => value.isWellFormed(), "must be well-formed Unicode");
-/** A file, a moment, and maybe a log. */
+/** An origin names a file, a moment, and maybe a log. */
 const origin = text.min(1).max(LOG_NAME_LENGTH_MAX + TOKEN_LENGTH_MAX);
 const producer = z.strictObject({ id: producerId, epoch: natural, seq: natural }).nullable();
 
@@ -108,7 +108,7 @@ const batch = z
   .strictObject({
     kind: z.literal("batch"),
     start: seq,
-    // A stream takes more at once than the native API. Each has a byte at least.
+    // The Durable Streams API takes more records at once than the native API. Each record has at least one byte.
     count: z.int().min(1).max(ENTRY_BYTES_MAX),
     timestamp: time,
     records: z.instanceof(Uint8Array),
@@ -136,7 +136,7 @@ const finish = z.strictObject({
     writerSeq: text.max(WRITER_SEQ_LENGTH_MAX).nullable(),
     retention: z.strictObject({ ageMs: bound, bytes: bound, records: bound }),
     archive,
-    ttlSeconds: z.int().min(0).max(TTL_SECONDS_MAX).nullable(),
+    ttlSeconds: natural.max(TTL_SECONDS_MAX).nullable(),
     expiresAt: time.nullable(),
   }),
   timestamp: time,
@@ -161,7 +161,7 @@ export function restoreCommands(body: Uint8Array): readonly RestoreCommand[] {
   return parsed.data;
 }
 
-/** The most members of all arrays and maps in a body. A step has fewer than 100, and each takes far more memory than its bytes. */
+/** The most members of all arrays and maps in a body. A step has fewer than 100. Each needs much memory when decoded. */
 const membersMax = 100 * RESTORE_STEPS_MAX;
 
 function unpacked(body: Uint8Array): readonly unknown[] {
@@ -174,7 +174,7 @@ function unpacked(body: Uint8Array): readonly unknown[] {
   }
 }
 
-/** Whether bytes are a stored batch of so many records. */
+/** Whether bytes are a stored batch of `count` records. */
 function isBatch(records: Uint8Array, count: number): boolean {
   try {
     const reader = new BatchReader(records);
@@ -187,7 +187,7 @@ function isBatch(records: Uint8Array, count: number): boolean {
   }
 }
 
-/** Readers could not decode a value in another form, and would lose a header whose name is there twice. */
+/** Whether readers can decode a record: its value must have its format, and no header name may occur twice. */
 function isSound(reader: BatchReader): boolean {
   const headers = reader.headers();
   if (new Set(headers.map(([name]) => name)).size < headers.length) return false;
@@ -206,7 +206,7 @@ function isJson(value: Uint8Array): boolean {
   }
 }
 
-/** A table by the first byte of a MessagePack value, from the first bytes that have each entry. */
+/** Inverts a table from a number to first bytes of MessagePack values. */
 const byFirstByte = (firsts: Readonly<Record<number, readonly number[]>>): ReadonlyMap<number, number> =>
   new Map(Object.entries(firsts).flatMap(([entry, all]) => all.map((first) => [first, Number(entry)])));
 

@@ -27,7 +27,7 @@ import { surveyCluster } from "./status.ts";
 
 const path = "/v1/clusters/{cluster}/tenants";
 
-/** Tenants in one page. The logs of each are counted. */
+/** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
 
 /** How long the members and the deliverer may take to say what they have seen, ms. */
@@ -41,7 +41,7 @@ const tenantParams = z.object({
   }),
 });
 
-const count = (description: string) => z.int().openapi({ description });
+const count = (description: string) => z.int().describe(description);
 
 const example = {
   prefix: "acme:",
@@ -52,12 +52,12 @@ const example = {
 
 const tenantOutput = z
   .object({
-    prefix: z.string().openapi({ description: "The prefix of its tokens. Empty: the tokens for all logs." }),
+    prefix: z.string().describe("The prefix of its tokens. Empty: the tokens for all logs."),
     limits: limitsJson,
     logs: count("Logs whose names begin with the prefix."),
     bytes: count("What these logs hold, as `limits.bytes` counts it."),
-    complete: z.boolean().openapi({ description: "False: it has more logs than were counted." }),
-    subscriptions: z.int().nullable().openapi({ description: "Its subscriptions; null: not known now." }),
+    complete: z.boolean().describe("False: it has more logs than were counted."),
+    subscriptions: z.int().nullable().describe("Its subscriptions; null: not known now."),
     activity: z
       .object({
         work_ms: count("The estimated processor time of its work since the nodes last started."),
@@ -66,19 +66,18 @@ const tenantOutput = z
         sockets: count("Its WebSockets and event streams."),
       })
       .nullable()
-      .openapi({
-        description:
-          "Of all nodes together. Null if it is not among the 20 busiest tenants of any node, or if the token is not for all logs.",
-      }),
+      .describe(
+        "The sum over all nodes. Null if the tenant is not among the 20 busiest tenants of any node, or if the token is not for all logs.",
+      ),
   })
   .openapi("Tenant", { example });
 
-export type TenantOutput = z.infer<typeof tenantOutput>;
+type TenantOutput = z.infer<typeof tenantOutput>;
 
 const tenantsOutput = z
   .object({
     tenants: z.array(tenantOutput),
-    cursor: z.string().nullable().openapi({ description: "Asks for the next page; null on the last one." }),
+    cursor: z.string().nullable().describe("Asks for the next page; null on the last one."),
   })
   .openapi("Tenants", { example: { tenants: [example], cursor: null } });
 
@@ -106,7 +105,7 @@ function listRoute(routes: Routes, api: Api): void {
     params: z.object({ cluster: clusterName }),
     query: z.strictObject({
       ...deadlineQuery,
-      cursor: z.string().optional().openapi({ description: "The `cursor` of the page before." }),
+      cursor: z.string().optional().describe("The `cursor` of the page before."),
     }),
     responses: answers("Tenants, in the order of their prefixes.", tenantsOutput),
   };
@@ -136,7 +135,7 @@ function getRoute(routes: Routes, api: Api): void {
     operationId: "getTenant",
     summary: "What a tenant uses, and its stored limits",
     description:
-      "A tenant may ask this of itself. The limits of a shorter prefix, and those in a token, hold too.",
+      "A tenant may ask this about itself. The limits of a shorter prefix and the limits in a token hold too.",
     tags: ["clusters"],
     allows: (c: Context<AppEnv>) => authorize(c, "read", c.req.param("prefix") ?? ""),
     security: [{ bearer: ["read"] }],
@@ -159,7 +158,7 @@ function limitsRoute(routes: Routes, api: Api): void {
     operationId: "limitTenant",
     summary: "Set the limits of a tenant",
     description:
-      "They replace its stored limits, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already.",
+      "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already.",
     tags: ["clusters"],
     allows: "admin" as const,
     problems: ["storage-full"] as const,
@@ -189,7 +188,7 @@ interface Seen {
   readonly owners: ReadonlyMap<string, number> | null;
 }
 
-/** `asksMembers`: only the owner of the cluster may have their status made, which no share bounds. */
+/** `asksMembers` is only for the owner of the cluster: no tenant's share bounds the work for a member's status. */
 async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
   const [survey, owners] = await Promise.all([
     asksMembers ? surveyCluster(api, { ...call, deadline: api.world.now() + seenMs }, cluster) : null,

@@ -24,13 +24,11 @@ const appendQuery = z.strictObject({
   expected_seq: naturalParameter()
     .optional()
     .openapi({ description: "Append only if this is the log's tail." }),
-  fencing_token: fencingToken
-    .optional()
-    .openapi({ description: "Append only if this is the log's fencing token." }),
+  fencing_token: fencingToken.optional().describe("Append only if this is the log's fencing token."),
   close: z
     .enum(["true", "false"])
     .default("false")
-    .openapi({ description: "Seal the log with this batch, for ever.", default: "false" }),
+    .openapi({ description: "Close the log with this batch. That can't be undone.", default: "false" }),
 });
 
 const appendHeaders = z.object({
@@ -79,7 +77,7 @@ export function appendRoute(routes: Routes, api: Api, scope: Scope): void {
         required: true,
         content: {
           [mediaTypes.json]: { schema: batchInput },
-          [mediaTypes.ndjson]: { schema: recordInput.openapi({ description: "One a line." }) },
+          [mediaTypes.ndjson]: { schema: recordInput.openapi({ description: "One record in each line." }) },
           [mediaTypes.framed]: {
             schema: {
               type: "string",
@@ -106,21 +104,17 @@ export function appendRoute(routes: Routes, api: Api, scope: Scope): void {
       },
     },
     async (c, { params: { log: name }, query, headers }) => {
-      const conditions = conditionsOf(query, headers);
+      const conditions = {
+        expectedSeq: expectedSeq(query, headers),
+        producer: producerOf(headers),
+        fencingToken: query.fencing_token ?? null,
+        closes: query.close === "true",
+      };
       const { contentType, ...batch } = await readBatch(c.req.raw);
       const command = appendCommand(name, batch, { ...conditions, contentType });
       return c.json(appendedJson(await carryOut(await visit(c, api, query.timeout_ms), command)));
     },
   );
-}
-
-function conditionsOf(query: z.infer<typeof appendQuery>, headers: z.infer<typeof appendHeaders>) {
-  return {
-    expectedSeq: expectedSeq(query, headers),
-    producer: producerOf(headers),
-    fencingToken: query.fencing_token ?? null,
-    closes: query.close === "true",
-  };
 }
 
 function expectedSeq(

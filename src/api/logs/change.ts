@@ -16,6 +16,81 @@ import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts
 import { type Api, carryOut, visit } from "../../routing/visit.ts";
 import { logOutput } from "./schemas.ts";
 
+const trimInput = z
+  .strictObject({
+    before: z.int().min(0).describe("Records before this sequence number are dropped."),
+  })
+  .openapi("TrimInput", { example: { before: 1 } });
+
+/** `POST …/logs/{log}/trim`. */
+export function trimRoute(routes: Routes, api: Api, scope: Scope): void {
+  const operation = {
+    ...changeOperation(scope, "trim"),
+    summary: "Drop the first records",
+    description: "A trim can't be undone. Idempotent.",
+    allows: "admin",
+    problems: ["log-not-found", "log-gone", "log-incomplete", "beyond-tail"] as const,
+    body: trimInput,
+  } as const;
+  serve(routes, operation, (c, { params: { log: name }, query, body: { before } }) =>
+    change(c, api, query.timeout_ms, { kind: "trim", name, before }),
+  );
+}
+
+const fenceInput = z
+  .strictObject({
+    token: fencingToken
+      .nullable()
+      .describe("From now on an append with another token is refused; null removes the token."),
+    expected: fencingToken
+      .nullable()
+      .optional()
+      .describe("Only if this is the token in force; null: only if there is none."),
+  })
+  .openapi("FenceInput", { example: { token: "writer-2" } });
+
+/** `POST …/logs/{log}/fence`. */
+export function fenceRoute(routes: Routes, api: Api, scope: Scope): void {
+  const operation = {
+    ...changeOperation(scope, "fence"),
+    summary: "Set the fencing token",
+    description: "Writers that send another token are refused from now on. Writers that send none are not.",
+    allows: "append",
+    problems: ["log-not-found", "log-gone", "log-incomplete", "fenced"],
+    body: fenceInput,
+  } as const;
+  serve(routes, operation, (c, { params: { log: name }, query, body: { token, expected } }) => {
+    const condition = expected === undefined ? {} : { expected };
+    return change(c, api, query.timeout_ms, { kind: "fence", name, token, ...condition });
+  });
+}
+
+/** `POST …/logs/{log}/close`. */
+export function closeRoute(routes: Routes, api: Api, scope: Scope): void {
+  const operation = {
+    ...changeOperation(scope, "close"),
+    summary: "Close a log",
+    description:
+      "The log never takes records again, and its readers learn that it ends. Idempotent. With a producer's headers, the close is that producer's next batch: if another client has closed the log, the answer is `log-closed`.",
+    allows: "append",
+    problems: [
+      "log-not-found",
+      "log-gone",
+      "log-incomplete",
+      "log-closed",
+      "stale-producer-epoch",
+      "producer-sequence-gap",
+      "batch-trimmed",
+    ] as const,
+    headers: z.object(producerHeaders),
+    // A body is refused: its sender probably means a condition, and closing can't be undone.
+    body: z.strictObject({}).optional(),
+  } as const;
+  serve(routes, operation, (c, { params: { log: name }, query, headers }) =>
+    change(c, api, query.timeout_ms, { kind: "close", name, producer: producerOf(headers) }),
+  );
+}
+
 export const changedOutput = z
   .object({
     ...logOutput.pick({ earliest: true, tail: true, closed: true, fencing_token: true }).shape,
@@ -45,7 +120,7 @@ function changeOperation(scope: Scope, verb: "trim" | "close" | "fence") {
 }
 
 /** Carries a change out, and answers with the log's state after it. */
-export async function change(
+async function change(
   c: Context<AppEnv>,
   api: Api,
   timeoutMs: number,
@@ -55,78 +130,4 @@ export async function change(
   const { earliest, closed, fencingToken: fencing_token } = state;
   const output: z.infer<typeof changedOutput> = { earliest, tail, closed, fencing_token, duplicate };
   return c.json(output);
-}
-
-const trimInput = z
-  .strictObject({
-    before: z.int().min(0).openapi({ description: "Records before this sequence number are dropped." }),
-  })
-  .openapi("TrimInput", { example: { before: 1 } });
-
-/** `POST …/logs/{log}/trim`. */
-export function trimRoute(routes: Routes, api: Api, scope: Scope): void {
-  const operation = {
-    ...changeOperation(scope, "trim"),
-    summary: "Drop the first records",
-    description: "For ever. Idempotent: trimmed records stay trimmed.",
-    allows: "admin",
-    problems: ["log-not-found", "log-gone", "log-incomplete", "beyond-tail"] as const,
-    body: trimInput,
-  } as const;
-  serve(routes, operation, (c, { params: { log: name }, query, body: { before } }) =>
-    change(c, api, query.timeout_ms, { kind: "trim", name, before }),
-  );
-}
-
-const fenceInput = z
-  .strictObject({
-    token: fencingToken.nullable().openapi({
-      description: "From now on an append with another token is refused; null removes the token.",
-    }),
-    expected: fencingToken.nullable().optional().openapi({
-      description: "Only if this is the token in force; null: only if there is none.",
-    }),
-  })
-  .openapi("FenceInput", { example: { token: "writer-2" } });
-
-/** `POST …/logs/{log}/fence`. */
-export function fenceRoute(routes: Routes, api: Api, scope: Scope): void {
-  const operation = {
-    ...changeOperation(scope, "fence"),
-    summary: "Set the fencing token",
-    description: "Writers that send another token are refused from now on. Writers that send none are not.",
-    allows: "append",
-    problems: ["log-not-found", "log-gone", "log-incomplete", "fenced"],
-    body: fenceInput,
-  } as const;
-  serve(routes, operation, (c, { params: { log: name }, query, body: { token, expected } }) => {
-    const condition = expected === undefined ? {} : { expected };
-    return change(c, api, query.timeout_ms, { kind: "fence", name, token, ...condition });
-  });
-}
-
-/** `POST …/logs/{log}/close`. */
-export function closeRoute(routes: Routes, api: Api, scope: Scope): void {
-  const operation = {
-    ...changeOperation(scope, "close"),
-    summary: "Seal a log",
-    description:
-      "For ever: the log accepts no more records, and its readers learn that it ends. Idempotent. With a producer, for which this is the next batch, a close by another client is refused (`log-closed`).",
-    allows: "append",
-    problems: [
-      "log-not-found",
-      "log-gone",
-      "log-incomplete",
-      "log-closed",
-      "stale-producer-epoch",
-      "producer-sequence-gap",
-      "batch-trimmed",
-    ] as const,
-    headers: z.object(producerHeaders),
-    // A body can only be a condition that a client believes in, and closing can't be undone: so none is ignored.
-    body: z.strictObject({}).optional(),
-  } as const;
-  serve(routes, operation, (c, { params: { log: name }, query, headers }) =>
-    change(c, api, query.timeout_ms, { kind: "close", name, producer: producerOf(headers) }),
-  );
 }

@@ -23,9 +23,9 @@ const exportedRecord = recordOutput
     producer: z
       .object({ id: z.string(), epoch: z.int(), seq: z.int() })
       .optional()
-      .openapi({ description: "The producer, and its batch that the record belongs to." }),
+      .describe("The producer, and its batch that the record belongs to."),
   })
-  .openapi("ExportedRecord", { description: "One a line." });
+  .openapi("ExportedRecord", { description: "One record in each line." });
 
 /** `GET …/logs/{log}/export`. */
 export function exportRoute(routes: Routes, api: Api, scope: Scope): void {
@@ -45,7 +45,7 @@ export function exportRoute(routes: Routes, api: Api, scope: Scope): void {
         ...deadlineQuery,
         from: naturalParameter()
           .optional()
-          .openapi({ description: "The first sequence number; without it the earliest record." }),
+          .openapi({ description: "The first sequence number. By default, the earliest record." }),
         until: naturalParameter()
           .optional()
           .openapi({ description: "No record at or after this sequence number." }),
@@ -65,7 +65,7 @@ export function exportRoute(routes: Routes, api: Api, scope: Scope): void {
       const whole = found(answer, name);
       const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
       const page = { ...whole, next };
-      // A page that began later would leave out records without a word.
+      // A page that began later would silently leave out records.
       if (from !== undefined)
         assertWithin({ at: "seq", seq: from }, { earliest: page.from, tail: page.tail }, name);
       const lines = new Blob(page.batches.map((batch) => linesOf(page, batch)));

@@ -15,14 +15,14 @@ import { type Face, ONLY_TAIL, TAIL_CREDIT } from "../../sessions/protocol.ts";
 import { isEmpty, isEnd } from "../../transport/answers.ts";
 import type { PageStart } from "../../transport/protocol.ts";
 
-/** The longest delay of a timer, ms: 2^31 - 1. */
+/** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
 const longestBeatMs = 86_400_000;
 
-/** The shortest time between signs of life that a reader can ask for, ms. Each costs the Worker's time, and no tenant pays for it. */
+/** The shortest time between signs of life that a reader can ask for, ms. No tenant pays for the Worker's time that they cost. */
 const shortestBeatMs = 1_000;
 
 /** A log to follow. */
-export interface Followed {
+interface Followed {
   readonly c: Context<AppEnv>;
   readonly at: Visit;
   readonly log: string;
@@ -32,7 +32,7 @@ export interface Followed {
   readonly expiresAt: number | null;
 }
 
-/** Follows a log over a WebSocket: all that comes from `from` on. Throws the problems of a read. */
+/** Follows a log over a WebSocket, from `from` on. Throws the problems of a read. */
 export async function followBySocket(followed: Followed): Promise<Response> {
   const protocol = protocolOf(followed.c);
   const first = await followed.reader.page(followed.query.from, 0);
@@ -67,8 +67,8 @@ export async function followByEvents(followed: Followed): Promise<Response> {
 }
 
 /**
- * Once the token has expired, the node sends nothing more, so the stream need not wait, or keep the log alive, for
- * longer. A stream that could soon renew its log no more ends too, and its reader connects again.
+ * How long an event stream may last; null: without end. It ends when the token expires, because the node then sends nothing
+ * more. It also ends when it has used up its renewals of the log's time to live. Its reader then connects again.
  */
 function lastsMs({ at, expiresAt }: Followed, state: Settings): number | null {
   if (expiresAt === null && state.ttlSeconds === null) return null;
@@ -96,7 +96,7 @@ async function open(
   face: Face,
   protocol: string | null,
 ): Promise<Response> {
-  // It may only read this log.
+  // The socket may only read this log.
   const grant = { actions: [], prefix: log, cluster: at.cluster.name, expiresAt };
   const position = positionAt(log, first, TAIL_CREDIT);
   // Without a place the leader has served the page, and tails spread over the others.
@@ -116,7 +116,7 @@ function lastEventId({ c, query }: Followed): PageStart | null {
   throw invalidRequest(part, [{ path: [name], message: "must be the id of an event" }]);
 }
 
-/** How long a stream is silent before it sends a sign of life, ms; at most twice as long. */
+/** An event stream sends a sign of life after a silence of one to two times this length, ms. */
 const SILENCE_MS = 15_000;
 
 const reconnectAfterMs = 500;
@@ -133,8 +133,8 @@ interface Beat {
 
 /**
  * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them.
- * The credit of the node's tail and one more batch bound what waits here. The stream ends with the tail, after `lastsMs` (null:
- * never), and if `payer` has no room for more. A new request then learns the reason, or continues at another node.
+ * At most the credit of the node's tail and one more batch wait here. The stream ends when the tail ends, after `lastsMs`
+ * (null: never), or when `payer` has no room left. A new request then learns the reason, or continues at another node.
  */
 export function eventStream(
   socket: NodeSocket,

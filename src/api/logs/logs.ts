@@ -83,7 +83,7 @@ export function createRoute(routes: Routes, api: Api, scope: Scope): void {
       if (body.fork !== undefined) assertMayFork(c, grant, body.fork.source);
       if (body.expires_at !== undefined && body.expires_at <= api.world.now())
         throw invalidBody([
-          { path: ["expires_at"], message: "is over: it is ms since the epoch, in the future" },
+          { path: ["expires_at"], message: "must be in the future, in ms since the epoch" },
         ]);
       const outcome = await create(await visit(c, api, query.timeout_ms), name, body);
       return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
@@ -155,35 +155,39 @@ export function describeRoute(routes: Routes, api: Api, scope: Scope): void {
   });
 }
 
-/** What a cursor names. A search may pause at a log of the system. */
+/** The name in a cursor. A search may pause at a system log. */
 const lastName = z.union([logName, z.enum(systemLogs)]);
 
-/** How often a node is asked for one page. */
+/** The most queries for one page. */
 const stepsMax = 10;
 
 const listQuery = z.strictObject({
   ...consistencyQuery,
   prefix: logPrefix.default("").openapi({
-    description: "Only logs whose name begins with this. Without it, all that the token allows.",
+    description: "Only logs whose name begins with this. By default, all logs that the token allows.",
   }),
-  contains: z.string().max(LOG_NAME_LENGTH_MAX).default("").openapi({
-    description: "Only logs whose name contains this, in upper or lower case.",
-  }),
+  contains: z
+    .string()
+    .max(LOG_NAME_LENGTH_MAX)
+    .default("")
+    .describe("Only logs whose name contains this, in upper or lower case."),
   forks_of: logName.optional().openapi({
-    description: "Only the forks of this log: of more than 1,000 the newest.",
+    description: "Only the forks of this log. Only the newest 1,000 forks are found.",
   }),
-  limit: naturalParameter(1, 1_000).default(100).openapi({ description: "Logs, at most.", default: 100 }),
-  cursor: z.string().optional().openapi({ description: "The `cursor` of the page before." }),
+  limit: naturalParameter(1, 1_000)
+    .default(100)
+    .openapi({ description: "The most logs in a page.", default: 100 }),
+  cursor: z.string().optional().describe("The `cursor` of the page before."),
 });
 
 const logsOutput = z
   .object({
     logs: z.array(logOutput),
-    prefix: z.string().openapi({ description: "The names of all logs that were asked for begin with this." }),
-    cursor: z.string().nullable().openapi({
-      description:
-        "Asks for the next page; null on the last one. An earlier page may have few logs, or none.",
-    }),
+    prefix: z.string().describe("The names of all logs that were asked for begin with this."),
+    cursor: z
+      .string()
+      .nullable()
+      .describe("Asks for the next page; null on the last one. An earlier page may have few logs, or none."),
   })
   .openapi("Logs", { example: { logs: [logExample], prefix: "", cursor: null } });
 
@@ -222,8 +226,8 @@ export function listRoute(routes: Routes, api: Api, scope: Scope): void {
 }
 
 /**
- * One log more than `limit`, if there are as many, so that it is known whether there are more. A node looks at a few at a time, and
- * serves others in between.
+ * Lists up to `limit` + 1 logs: the extra one shows that a next page exists. A node looks at a few logs at a time, and serves
+ * other requests in between.
  */
 async function listed(
   at: Visit,

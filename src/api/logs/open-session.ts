@@ -19,10 +19,10 @@ import { messageDocs } from "./follow.ts";
 /** How long to look for a node for the session, ms. */
 const openTimeoutMs = 10_000;
 
-/** A cluster is one Raft group, so every log leads to the same nodes. Clients name it for the day when there are more (decision 23). */
+/** A cluster is one Raft group, so every log leads to the same nodes. Clients name a log in case that changes (decision 23). */
 const sessionLog = logName.optional().openapi({
   description:
-    "A log that the session is for; it need not exist. Today a session reaches all logs of its cluster. A later version may refuse logs of another Raft group than this one's.",
+    "A log that the session is for; it need not exist. Today a session reaches all logs of its cluster. A later version may refuse logs that are not in the same Raft group as this log.",
 });
 
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
@@ -32,7 +32,7 @@ export function openSessionRoute(routes: Routes, api: Api, scope: Scope): void {
     path: `${scope.base}/sessions`,
     operationId: `openSession${scope.suffix}`,
     summary: "Append to many logs and follow many over one WebSocket",
-    description: `Appends are pipelined and acknowledged in their order; tails have credit. The sub-protocol is \`timberline.v1\`; another one beside it, \`timberline.bearer.\` and a token in base64url, stands for \`Authorization\`. ${messageDocs}`,
+    description: `Appends are pipelined and acknowledged in their order; tails have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
     tags: ["records"],
     security: [{ bearer: ["read", "append"] }],
     problems: ["upgrade-required"] as const,
@@ -48,7 +48,7 @@ async function openSession(c: Context<AppEnv>, api: Api): Promise<Response> {
   if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
   const protocol = protocolOf(c);
   const at = await visit(c, api, openTimeoutMs);
-  // Creates `main` if it does not exist yet, and finds out the members.
+  // This query creates `main` if it does not exist yet, and finds out the members.
   await ask(at, { kind: "names", prefix: "", after: null, limit: 1 }, { consistency: "local", min_index: 0 });
   return openSocket(at, { face: "session", grant, protocol, position: null });
 }

@@ -12,7 +12,6 @@ import {
 } from "../../http/media-type.ts";
 import { errorResponses } from "../../http/openapi.ts";
 import { logParams } from "../../http/parameters.ts";
-import type { Problem } from "../../http/problem.ts";
 import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../http/records-out/page-header-docs.ts";
 import {
   type AskedPage,
@@ -40,19 +39,16 @@ import { type Api, type Consistency, describeLog, type Visit, visit } from "../.
 import { openBell } from "../../sessions/open-socket.ts";
 import { followByEvents, followBySocket, messageDocs } from "./follow.ts";
 
-/** Records of a page, by default. */
+/** The default number of records in a page. */
 const limitDefault = 1_000;
 
 const pageOutput = z
   .object({
     records: z.array(recordOutput),
-    next: z.int().min(0).openapi({ description: "Where the next page begins." }),
-    tail: z
-      .int()
-      .min(0)
-      .openapi({ description: "The log's next sequence number; in a cached page, at that time." }),
-    complete: z.boolean().openapi({ description: "False if a limit cut the page." }),
-    closed: z.boolean().openapi({ description: "The log is closed, and ends here: nothing follows `next`." }),
+    next: z.int().min(0).describe("Where the next page begins."),
+    tail: z.int().min(0).describe("The log's next sequence number; in a cached page, at that time."),
+    complete: z.boolean().describe("False if a limit cut the page."),
+    closed: z.boolean().describe("The log is closed, and ends here: nothing follows `next`."),
   })
   .openapi("Page", {
     example: {
@@ -76,7 +72,7 @@ export function readRoute(routes: Routes, api: Api, scope: Scope): void {
     operationId: `readRecords${scope.suffix}`,
     summary: "Read records",
     description:
-      "A page that begins at a sequence number, and that a limit or `until` ends before the tail, never changes: it has an `ETag` and can be cached. A cache may keep it after the records are trimmed or the log is deleted.",
+      "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag` and can be cached. A cache may keep it after the records are trimmed or the log is deleted.",
     tags: ["records"],
     allows: authorizeReader,
     security: [{ bearer: ["read"] }],
@@ -98,21 +94,21 @@ export function readRoute(routes: Routes, api: Api, scope: Scope): void {
         headers: { ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs },
         content: {
           [mediaTypes.json]: { schema: pageOutput },
-          [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One a line." }) },
+          [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One record in each line." }) },
           [mediaTypes.raw]: binary("The bytes of one record."),
           [mediaTypes.framed]: binary("For each record its length (4 bytes, big-endian) and its bytes."),
           [mediaTypes.events]: {
             schema: {
               type: "string" as const,
               description:
-                "Events `record`; the log is followed. An event `closed`, `deleted` or `trimmed` is the last one; connect again to a stream that ends without one.",
+                "The log is followed, with an event `record` for each record. An event `closed`, `deleted` or `trimmed` is the last one. If the events end without one of these, connect again.",
             },
           },
         },
       },
       204: {
         description:
-          "There is no record yet, for raw bytes; or the reader has seen all events of a closed log.",
+          "For raw bytes: there is no record yet. For events: the reader has seen all of a closed log.",
         headers: pageHeaderDocs,
       },
       304: { description: "The cached page is still valid.", headers: keptHeaderDocs },
@@ -136,7 +132,10 @@ async function read(
 ): Promise<Response> {
   const asked = readingForm(c, negotiate(c));
   const limit = query.limit ?? (asked.format === "raw" ? 1 : limitDefault);
-  if (asked.format === "raw" && limit !== 1) throw limitOfRaw();
+  if (asked.format === "raw" && limit !== 1) {
+    const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
+    throw invalidRequest("query", [{ path: ["limit"], message }]);
+  }
   const at = await visit(c, api, query.timeout_ms);
   const max_bytes = query.max_bytes ?? PAGE_BYTES_DEFAULT;
   const options = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
@@ -153,7 +152,7 @@ async function read(
   const { page, index } = await reader.page(query.from, Math.min(query.wait, tokenMs));
   if (format === "raw" || limit <= PAGE_RECORDS_MAX) return pageResponse(c.req.raw, wanted, page, index);
   const whole = wholePage(wanted, page);
-  // All of its records are committed, so no replica needs to ask the leader again.
+  // All records of the long page are committed, so no replica needs to ask the leader again.
   const rest = { ...options, until: whole.next, consistency: "local", min_index: index } as const;
   const later = new PageReader(c, api, at.cluster, log, rest, openBell);
   return longResponse(c.req.raw, { ...wanted, format }, { whole, first: page }, index, (seq) =>
@@ -161,13 +160,8 @@ async function read(
   );
 }
 
-function limitOfRaw(): Problem {
-  const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
-  return invalidRequest("query", [{ path: ["limit"], message }]);
-}
-
 /** How records are read: as a page, or by following the log. */
-export type ReadingForm =
+type ReadingForm =
   | { readonly form: "page"; readonly format: PageFormat }
   | { readonly form: "events" | "socket"; readonly format: null };
 
@@ -194,7 +188,7 @@ function readingForm(c: Context<AppEnv>, format: ReadFormat): ReadingForm {
   const issueOf = (name: string) => ({ path: [name], message: `is not for ${called}` });
   const parameters = query.filter((name) => c.req.query(name) !== undefined);
   if (parameters.length > 0) throw invalidRequest("query", parameters.map(issueOf));
-  // An empty one counts as absent.
+  // An empty header counts as absent.
   const headers = header.filter((name) => (c.req.header(name) ?? "") !== "");
   if (headers.length > 0) throw invalidRequest("header", headers.map(issueOf));
   return asked;

@@ -20,7 +20,7 @@ const version = "1.0.0-rc.1";
 
 /** How long `/readyz` waits for the status of the nodes, ms. */
 const readyTimeoutMs = 2_000;
-/** How long an answer is repeated without asking the nodes, ms, because anyone may ask. */
+/** How long `/readyz` repeats an answer without asking the nodes, ms. Anyone may call it. */
 const keptMs = { ready: 1_000, notReady: 100 };
 
 const healthOutput = z.object({ status: z.string() }).openapi("Health", { example: { status: "ready" } });
@@ -69,7 +69,8 @@ export function healthRoutes(routes: Routes, api: Api): void {
     if (last === null || now >= last.until) {
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
       if (last !== null) last = { ...last, until: now + keptMs.notReady };
-      const isReady = await asksReady(c, api);
+      const call = callOf(c, api.world, readyTimeoutMs);
+      const isReady = hasLeader(await surveyCluster(api, call, await api.directory.resolve(call, MAIN)));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
     }
     if (!last.isReady) throw new Problem("no-leader", "The cluster is not ready.");
@@ -77,16 +78,8 @@ export function healthRoutes(routes: Routes, api: Api): void {
   });
 }
 
-async function asksReady(c: Context<AppEnv>, api: Api): Promise<boolean> {
-  const call = callOf(c, api.world, readyTimeoutMs);
-  return isReady(await surveyCluster(api, call, await api.directory.resolve(call, MAIN)));
-}
-
-/**
- * A leader that has lost its majority still reports itself as leader for an election timeout, so the others are asked
- * too.
- */
-function isReady({ leader, configuration, found }: Survey): boolean {
+/** Whether a majority follows the leader. A leader without one still reports itself as leader for an election timeout. */
+function hasLeader({ leader, configuration, found }: Survey): boolean {
   if (leader === null || configuration === null) return false;
   const follows = (id: NodeId): boolean => {
     const status = found.get(id);
@@ -106,7 +99,7 @@ const documentConfig = {
   security: [{ bearer: [] }],
 };
 
-/** Each is made once, because it takes long. */
+/** The document of each app is made once, because that takes long. */
 const documents = new WeakMap<LazyApp, string>();
 
 /** `GET /openapi.json`, from the schemas that validate. */
@@ -123,7 +116,7 @@ function documentOf(descriptions: readonly Description[]): string {
     type: "http",
     scheme: "bearer",
     description:
-      "An admin token; or a JWT of a secret (HS256) or of an identity provider (RS256, ES256, EdDSA) with the claims `actions`, `prefix` and, for other clusters than `main`, `cluster`.",
+      "An admin token; or a JWT of a secret (HS256) or of an identity provider (RS256, ES256, EdDSA) with the claims `actions`, `prefix` and, for a cluster other than `main`, `cluster`.",
   });
   for (const describe of descriptions) describe(registry);
   return JSON.stringify(new OpenApiGeneratorV31(registry.definitions).generateDocument(documentConfig));

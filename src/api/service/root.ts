@@ -20,7 +20,7 @@ const links = {
 
 const rootOutput = z.object({ name: z.string(), links: z.record(z.string(), z.string()) }).openapi("Root");
 
-/** `src/page/` fills it. Without scripts it shows the links. */
+/** The frame that `src/page/` fills. Without scripts it shows the links. */
 const pageOf = (prefix: string, shown: Readonly<Record<string, string>>) => html`<!doctype html>
 <html lang="en">
 <head>
@@ -62,7 +62,7 @@ export function rootRoute(routes: Routes): void {
     tags: ["health"],
     security: [],
     query: z.strictObject({
-      cluster: z.string().optional().openapi({ description: "The cluster that the page shows at first." }),
+      cluster: z.string().optional().describe("The cluster that the page shows at first."),
     }),
     responses: {
       200: {
@@ -83,10 +83,7 @@ export function rootRoute(routes: Routes): void {
   });
 }
 
-/** Also for requests that ask for JSON: a file is what it is. */
-const typeOf = (name: string): string => (name.endsWith(".css") ? "text/css" : "text/javascript");
-
-/** `GET /page/NAME`: the scripts and the style of the page at `/`. Open to all. */
+/** `GET /page/NAME`: the scripts and the style of the page at `/`. Open to all. Ignores `Accept`. */
 export function pageFilesRoute(routes: Routes): void {
   const operation = {
     method: "get" as const,
@@ -109,7 +106,7 @@ export function pageFilesRoute(routes: Routes): void {
     if (text === undefined)
       throw new Problem("route-not-found", `The page has no such file now. Load ${prefixOf(c.env)}/ again.`);
     return c.body(text, 200, {
-      "Content-Type": `${typeOf(file)}; charset=utf-8`,
+      "Content-Type": `text/${file.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`,
       "Cache-Control": "public, max-age=31536000, immutable",
       "X-Content-Type-Options": "nosniff",
     });
