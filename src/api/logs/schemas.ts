@@ -78,8 +78,8 @@ export const logOutput = z
   })
   .openapi("Log", { example: logExample });
 
-export const createdOutput = logOutput
-  .extend({ created: z.boolean().describe("False: the log existed already.") })
+export const createdOutput = z
+  .object({ ...logOutput.shape, created: z.boolean().describe("False: the log existed already.") })
   .openapi("LogCreated", { example: { ...logExample, tail: 0, bytes: 0, created: true } });
 
 export function logOf(log: Omit<Description, "kind" | "log">): z.infer<typeof logOutput> {
