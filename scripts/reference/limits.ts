@@ -48,16 +48,12 @@ function ofRead(name: string): number {
 
 const chapters: Readonly<Record<string, readonly Limit[]>> = {
   Records: [
-    [
-      "a record: its data, and the names and values of its headers",
-      mebibytes(RECORD_BYTES_MAX),
-      "record-too-large",
-    ],
+    ["a record: its data, and the names and values of its headers", mebibytes(RECORD_BYTES_MAX), "too-large"],
     ["headers of a record", count(HEADERS_MAX), "invalid-body"],
-    ["the records of a batch together", mebibytes(BATCH_BYTES_MAX), "batch-too-large"],
-    ["records in a batch", count(BATCH_RECORDS_MAX), "too-many-records"],
-    ["messages in a JSON body of Durable Streams", count(MESSAGES_MAX), "too-many-records"],
-    ["the body of an append in JSON or NDJSON", mebibytes(JSON_BODY_BYTES_MAX), "body-too-large"],
+    ["the records of a batch together", mebibytes(BATCH_BYTES_MAX), "too-large"],
+    ["records in a batch", count(BATCH_RECORDS_MAX), "too-large"],
+    ["messages in a JSON body of Durable Streams", count(MESSAGES_MAX), "too-large"],
+    ["the body of an append in JSON or NDJSON", mebibytes(JSON_BODY_BYTES_MAX), "too-large"],
     ["levels of a JSON value", count(JSON_DEPTH_MAX), "invalid-body"],
   ],
   "Names and settings": [
@@ -94,11 +90,11 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       `${storageBytesMax / 1e9} GB`,
       "storage-full",
     ],
-    ["appends that wait for their majority", mebibytes(uncommittedBytesMax / 2), "busy"],
+    ["appends that wait for their majority", mebibytes(uncommittedBytesMax / 2), "too-many-requests"],
     [
       "subscriptions of the tokens for one prefix",
       count(SUBSCRIPTIONS_MAX),
-      ["[`TOO_MANY_SUBSCRIPTIONS`](errors.md#of-subscriptions)"],
+      ["[`QUOTA_EXCEEDED`](errors.md#of-subscriptions)"],
     ],
     [
       "streams of all these subscriptions, counted for each",
@@ -119,10 +115,10 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     [
       "reads among them, with long polls of busy logs (the others take a socket)",
       count(readersMax),
-      "too-many-readers",
+      "too-many-requests",
     ],
-    ["open WebSockets and event streams", count(SOCKETS_MAX), "too-many-readers"],
-    ["tails of all sessions", count(TAILS_MAX), "too-many-readers"],
+    ["open WebSockets and event streams", count(SOCKETS_MAX), "too-many-requests"],
+    ["tails of all sessions", count(TAILS_MAX), "too-many-requests"],
     [
       "bytes that wait in sockets for clients with a prefix to read them",
       mebibytes(unreadBytesMax.records),

@@ -27,7 +27,8 @@ const ofSubscriptions: Readonly<Record<RefusalCode, string>> = {
   SUBSCRIPTION_NOT_FOUND: "There is no subscription with this id.",
   SUBSCRIPTION_ALREADY_EXISTS:
     "There is one with this id and other settings. Delete it first, or take another id.",
-  TOO_MANY_SUBSCRIPTIONS: "Tokens with this prefix have as many as they may.",
+  QUOTA_EXCEEDED:
+    "The tenant has reached its limit of subscriptions. Delete some, or ask for a higher limit.",
   FENCED:
     "The wake is over, or another worker has it. Stop, and claim again. In the client it is `wake-over`.",
   ALREADY_CLAIMED: "`current_holder` has the wake. Try again after its lease, or wait for the next wake.",

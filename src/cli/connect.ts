@@ -42,14 +42,12 @@ const passing: readonly Problem["kind"][] = [
   "unreachable",
   "unexpected-answer",
   "no-leader",
-  "busy",
   "archive-unavailable",
   "members-silent",
   "upgrade-under-way",
-  "timeout",
+  "unavailable",
   "outcome-unknown",
   "too-many-requests",
-  "too-many-readers",
 ];
 
 /**
@@ -73,7 +71,7 @@ function tellTrouble(look: () => Promise<ClusterStatus>): (attempt: Attempt) => 
     limited = isProblem(error, "account-limit") ? limited + 1 : 0;
     if (limited === 2) say(`${sentenceOf(error)} Trying again.`);
     before = error;
-    if (attempt === 1 && isProblem(error, "no-leader", "timeout")) void explain();
+    if (attempt === 1 && isProblem(error, "no-leader")) void explain();
     if (attempt === 1) return;
     const isPassing = isProblem(error, ...passing);
     if (isPassing && !isTold && isProblem(repeated, ...passing))

@@ -37,12 +37,11 @@ const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   "cluster-not-found":
     "`timberline clusters ls` shows the clusters, and `timberline clusters create NAME` makes one.",
   "cluster-deleted": "`timberline clusters ls --deleted` shows the deleted clusters that can be taken back.",
-  "deletion-incomplete": "`timberline clusters ls` shows when it is done.",
+  "cluster-incomplete": "Run the same command again.",
   "outcome-unknown": "Look before you do it again. `timberline status` shows if the cluster is well.",
   "no-leader": "`timberline status` shows why.",
   "upgrade-under-way":
     "`timberline status` shows them. If a node is down, bring it back or replace it first.",
-  timeout: "`timberline status` shows if the cluster is well.",
 };
 
 /** The problems of a condition that did not hold. */

@@ -96,8 +96,8 @@ interface Facts {
     readonly closed: boolean;
     readonly producerSeq: number;
   };
-  "batch-too-large": { readonly bytes: number; readonly bytesMax: number };
-  "record-too-large": { readonly bytesMax: number };
+  /** One of `bytesMax` and `recordsMax` is the limit. `record`: the position of a record that is too large by itself. */
+  "too-large": Readonly<Partial<Record<"bytes" | "bytesMax" | "recordsMax" | "record", number>>>;
   "fork-too-deep": { readonly depthMax: number };
   "members-change-under-way": Configured;
   "stale-configuration": Configured;

@@ -178,8 +178,6 @@ export function isUnfit({ kind }: Problem): boolean {
 
 const unfit: ReadonlySet<string> = new Set<Problem["kind"]>([
   "invalid-body",
-  "record-too-large",
-  "batch-too-large",
-  "body-too-large",
+  "too-large",
   "content-type-mismatch",
 ]);

@@ -19,7 +19,7 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const jsonUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 
 /**
- * The whole body, at most `bytesMax`. Throws the problems `body-too-large`, `body-timeout`, `unsupported-media-type` (a
+ * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`, `unsupported-media-type` (a
  * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-body` if it was cut off.
  */
 export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
@@ -51,7 +51,7 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
 }
 
 /**
- * Gives the chunks of a body to `take`, each with the bytes so far. Throws the problems `body-too-large` and `invalid-body`; then the
+ * Gives the chunks of a body to `take`, each with the bytes so far. Throws the problems `too-large` and `invalid-body`; then the
  * rest stays unread.
  */
 async function readChunks(
@@ -149,7 +149,7 @@ export function signsIn(text: string): number {
 
 function tooLarge(bytesMax: number): Problem {
   const detail = `The body has more than ${bytesMax} bytes.`;
-  return new Problem("body-too-large", detail, { members: { bytes_max: bytesMax } });
+  return new Problem("too-large", detail, { members: { bytes_max: bytesMax } });
 }
 
 function cutOff(cause?: unknown): Problem {

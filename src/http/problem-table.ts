@@ -103,11 +103,6 @@ export const logProblems = {
     description:
       "`If-Match` does not name its `version` (0: there is none), or `If-None-Match: *` was sent and there is one. Nothing was written.",
   },
-  "batch-too-large": {
-    status: 413,
-    title: "The batch is too large",
-    description: "A batch's records have at most `bytes_max` bytes together. Split it. Nothing was written.",
-  },
   "beyond-tail": {
     status: 416,
     title: "The log does not reach that far",
@@ -123,11 +118,6 @@ export const logProblems = {
 
 /** Problems of a cluster, its nodes and its members. */
 export const clusterProblems = {
-  "deletion-not-confirmed": {
-    status: 400,
-    title: "The deletion is not confirmed",
-    description: "`confirm` must be the name of the cluster. Nothing happened.",
-  },
   "cluster-not-found": {
     status: 404,
     title: "There is no such cluster",
@@ -200,13 +190,6 @@ export const clusterProblems = {
       "It may be out of reach, fail each time, or be too far behind to catch up within an election timeout. The old leader continues to lead, or another node was elected meanwhile. The cluster's status shows the leader and the state of the member. Try again.",
     retryAfterS: 1,
   },
-  "members-not-ready": {
-    status: 503,
-    title: "The leader can't change the members yet",
-    description:
-      "It must first commit an entry of its own term, or hear from its peers after a sleep, and could not within `timeout_ms`. No member was changed. Try again.",
-    retryAfterS: 1,
-  },
   "members-silent": {
     status: 503,
     title: "The remaining voters could not commit anything",
@@ -214,24 +197,11 @@ export const clusterProblems = {
       "No majority of them has answered the leader within an election timeout. Remove those that are lost, not those that serve, or add new ones in their place. No member was changed. Try again if they come back.",
     retryAfterS: 1,
   },
-  "deletion-incomplete": {
+  "cluster-incomplete": {
     status: 503,
-    title: "Not all nodes could be told",
+    title: "Not all nodes of the cluster could be reached",
     description:
-      "Some nodes of the cluster could not be reached, so they go on, or stay deleted. Send the same request again, until it succeeds.",
-    retryAfterS: 1,
-  },
-  "bootstrap-incomplete": {
-    status: 503,
-    title: "Not all nodes of the cluster could be set up",
-    description:
-      "Some nodes could not be reached. It is safe to send the same request again: it continues where this one stopped.",
-    retryAfterS: 1,
-  },
-  "node-unreachable": {
-    status: 503,
-    title: "The node can't be reached",
-    description: "It did not answer in time. Nothing happened. Try again.",
+      "So some nodes were not set up, deleted or taken back. Send the same request again until it succeeds: it continues where this one stopped.",
     retryAfterS: 1,
   },
   "node-lost": {
@@ -313,21 +283,11 @@ export const problemTable = {
     title: "The body did not arrive in time",
     description: "The whole body must arrive within 30 seconds. Nothing was written.",
   },
-  "record-too-large": {
+  "too-large": {
     status: 413,
-    title: "A record is too large",
+    title: "The request is too large",
     description:
-      "A record's data and the names and values of its headers have at most `bytes_max` bytes together. Nothing was written.",
-  },
-  "too-many-records": {
-    status: 413,
-    title: "The batch has too many records",
-    description: "A batch has at most `records_max` records. Split it. Nothing was written.",
-  },
-  "body-too-large": {
-    status: 413,
-    title: "The body is too large",
-    description: "The body has more than `bytes_max` bytes. Nothing was written.",
+      "A body, a batch or one record has more than `bytes_max` bytes, or a batch has more than `records_max` records. If one record is too large, `record` is its position in the batch. Send less at once. Nothing was written.",
   },
   "unsupported-media-type": {
     status: 415,
@@ -342,32 +302,21 @@ export const problemTable = {
   misconfigured: {
     status: 500,
     title: "The server's configuration is not valid",
-    description: "`detail` says which variable is at fault, and why. Nothing happened.",
-  },
-  "auth-not-configured": {
-    status: 503,
-    title: "No secret is configured, so every request is refused",
     description:
-      "Set one with `wrangler secret put ADMIN_TOKEN` (a bearer token that allows everything) or `wrangler secret put JWT_SECRET` (verifies signed tokens, HS256), or set `JWKS_URL` (keys of an identity provider). Nothing happened.",
+      "`detail` says which variable is wrong or missing. A deployed cluster refuses every request until it has `ADMIN_TOKEN`, `JWT_SECRET` or `JWKS_URL`: see docs/reference/authorization.md. Nothing happened.",
   },
-  "keys-unavailable": {
+  unavailable: {
     status: 503,
-    title: "The identity provider's keys could not be fetched",
+    title: "Something that the request needs is not ready",
     description:
-      "The keys at `JWKS_URL`, which verify the token, could not be fetched since this part of the server started: the provider is down, slow, or its answer is not a key set. Other tokens work. Nothing happened. Try again; the Worker's logs show the provider's answer.",
+      "`detail` says what it is: a node that did not answer, a leader that was just elected or woken and can't change the members yet, or keys that could not be fetched (from `JWKS_URL`, or the keys of the subscriptions). Nothing happened. Try again. If it lasts, see the Worker's logs.",
     retryAfterS: 1,
   },
   "no-leader": {
     status: 503,
     title: "No leader answered in time",
     description:
-      "No leader answered within `timeout_ms`. Maybe an election was under way, or no majority of the voters, or no node at all, can be reached. The cluster's status shows which nodes answer. A write did not happen. Try again.",
-    retryAfterS: 1,
-  },
-  timeout: {
-    status: 503,
-    title: "The read could not be confirmed in time",
-    description: "A linearizable read was not confirmed within `timeout_ms`. Try again.",
+      "No leader answered, or confirmed a linearizable read, within `timeout_ms`. Maybe an election was under way, or a majority of the voters can't be reached. The cluster's status shows which nodes answer. A write did not happen. Try again.",
     retryAfterS: 1,
   },
   unreadable: {
@@ -384,13 +333,6 @@ export const problemTable = {
       "These records were moved to the cluster's bucket, which did not give them in time. Newer records can be read, and appends go on. Try again, and see the Worker's logs.",
     retryAfterS: 1,
   },
-  busy: {
-    status: 429,
-    title: "Too much is waiting to be committed",
-    description:
-      "Appends of this tenant have as many bytes under way as the node leaves free for others. It accepts more once some of them are committed. Nothing was written. Try again.",
-    retryAfterS: 1,
-  },
   "storage-full": {
     status: 507,
     title: "The cluster's storage is full",
@@ -401,7 +343,7 @@ export const problemTable = {
     status: 403,
     title: "The tenant has reached a limit",
     description:
-      "The token, or an administrator, limits the bytes or the logs of this tenant. Nothing was written. Trim or delete logs, or ask for a higher limit. Reads go on, and so do the consumers that exist. See docs/guides/tenants.md.",
+      "The token, or an administrator, limits the bytes, the logs or the subscriptions of this tenant. Nothing was written. Trim or delete some, or ask for a higher limit. Reads go on, and so do the consumers that exist. See docs/guides/tenants.md.",
   },
   "account-limit": {
     status: 503,
@@ -421,14 +363,7 @@ export const problemTable = {
     status: 429,
     title: "The tenant sends too many requests",
     description:
-      "This tenant has used its share of a node's places or time, or of the Worker's memory or time, or has reached its limit of appends a second. Nothing was written. Try again.",
-    retryAfterS: 1,
-  },
-  "too-many-readers": {
-    status: 429,
-    title: "Too many reads are waiting",
-    description:
-      "At every node, this tenant has as many waiting reads and long polls, or sockets, tails or unread bytes, as are left free for others. Try again.",
+      "The tenant has used its share of a node or of the Worker: requests, uncommitted bytes, waiting reads, sockets, tails, memory or time. Or it has reached its limit of appends a second. `detail` says which. Nothing was written. Try again.",
     retryAfterS: 1,
   },
   overtaken: {

@@ -40,7 +40,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     case "outcome-unknown":
       return withLimit(outcomeUnknown(), limit);
     case "busy":
-      return new Problem(reason, "The leader accepts no more of this tenant right now.");
+      return new Problem("too-many-requests", "The leader accepts no more of this tenant right now.");
     case "storage-full":
       return new Problem(
         reason,
@@ -63,7 +63,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     case "too-many-requests":
       return new Problem(reason, "The node accepts no more requests of this tenant right now.");
     case "too-many-readers":
-      return new Problem(reason, "The nodes accept no more readers of this tenant right now.");
+      return new Problem("too-many-requests", "The nodes accept no more readers of this tenant right now.");
     case "unreadable":
       return new Problem(reason, "The copies on the asked nodes are damaged.");
     case "archive-unavailable":
@@ -71,7 +71,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     case "cluster-deleted":
       return clusterDeleted(cluster);
     case "timeout":
-      return new Problem(reason, "No node could confirm the read in time.");
+      return new Problem("no-leader", "No node could confirm the read in time.");
     case "not-leader":
     case "undated":
     case "superseded":

@@ -22,26 +22,21 @@ import type { Nodes } from "./world.ts";
  * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is
  * prepared first, so if two callers name different regions, one fails. Idempotent: after a failure the same call continues
  * where this one stopped. Returns whether anything was new. Throws the problems `cluster-exists`, `node-lost` and
- * `bootstrap-incomplete`.
+ * `cluster-incomplete`.
  */
 export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<boolean> {
   const incomplete = `Not all nodes of the cluster ${cluster.name} could be reached. Send the same request again.`;
   return reachingAll(timeoutMs, setUp(nodes, cluster, timeoutMs), incomplete);
 }
 
-/** The result of `work`, or the problem `kind` if a node can't be reached or the time is over. */
-export async function reachingAll<T>(
-  timeoutMs: number,
-  work: Promise<T>,
-  incomplete: string,
-  kind: "bootstrap-incomplete" | "deletion-incomplete" = "bootstrap-incomplete",
-): Promise<T> {
+/** The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over. */
+export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomplete: string): Promise<T> {
   const late = (): TransportError => new TransportError("the nodes took too long");
   try {
     return await within(timeoutMs, work, late);
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
-    throw withLimit(new Problem(kind, incomplete, { cause }), cause.limit);
+    throw withLimit(new Problem("cluster-incomplete", incomplete, { cause }), cause.limit);
   }
 }
 

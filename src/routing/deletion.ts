@@ -14,7 +14,7 @@ const eraseAfterMs = "604800000";
 /**
  * Deletes a cluster: its nodes serve nothing more, and erase all that they hold once `ERASE_AFTER_MS` is over. Idempotent:
  * after a failure the same call continues where this one stopped. Throws the problems `cluster-needed`, `cluster-not-found`
- * and `deletion-incomplete`.
+ * and `cluster-incomplete`.
  */
 export async function deleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
@@ -22,7 +22,7 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
   const { members } = api.roster.present(before.cluster);
   const { statuses, limit } = await survey(call.nodes, members, leftMs(api, call) / 2);
   if (statuses.length === 0)
-    throw withLimit(new Problem("deletion-incomplete", "No node of the cluster answers."), limit);
+    throw withLimit(new Problem("cluster-incomplete", "No node of the cluster answers."), limit);
   const nodes = Math.max(...statuses.map(({ configuration }) => configuration.nextId - 1));
   const eraseAt = api.world.now() + afterMs(call);
   return change(api, call, { ...before, eraseAt, nodes });
@@ -30,7 +30,7 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
 
 /**
  * Undoes the deletion of a cluster, with all of its data. Idempotent. Throws the problems `cluster-needed`,
- * `cluster-not-found`, `deletion-incomplete`, and `cluster-deleted` if its nodes erase it already.
+ * `cluster-not-found`, `cluster-incomplete`, and `cluster-deleted` if its nodes erase it already.
  */
 export async function undeleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
@@ -118,10 +118,10 @@ export async function settle({ directory }: Api, call: Call, name: string): Prom
   return listed.eraseAt !== null;
 }
 
-/** Waits for calls to objects. Throws the problem `deletion-incomplete` if one fails, or at the deadline. */
+/** Waits for calls to objects. Throws the problem `cluster-incomplete` if one fails, or at the deadline. */
 function inTime<T>(api: Api, call: Call, work: Promise<T>): Promise<T> {
   const detail = "Not all nodes could be reached. The change continues by itself.";
-  return reachingAll(leftMs(api, call), work, detail, "deletion-incomplete");
+  return reachingAll(leftMs(api, call), work, detail);
 }
 
 const leftMs = ({ world }: Api, { deadline }: Call): number => deadline - world.now();

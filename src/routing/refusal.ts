@@ -9,10 +9,12 @@ interface Explained {
   readonly members?: Readonly<Record<string, unknown>>;
 }
 
-/** A refusal as a problem. They have the same names. */
+/** A refusal as a problem. All but one have the same name. */
 export function refusalProblem(refusal: Refusal, log: string): Problem {
   const { detail, members = {} } = explain(refusal, log);
-  return new Problem(refusal.reason, detail, { members });
+  return new Problem(refusal.reason === "batch-too-large" ? "too-large" : refusal.reason, detail, {
+    members,
+  });
 }
 
 function explain(refusal: Refusal, log: string): Explained {

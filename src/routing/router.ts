@@ -48,7 +48,7 @@ export class Router {
     this.#roster = roster;
   }
 
-  /** Sends a command to the leader. Throws the problems `no-leader`, `busy`, `too-many-requests` and `outcome-unknown`. */
+  /** Sends a command to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`. */
   async command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
     const request: CommandRequest<C> = { kind: "command", command };
     return (await this.#toLeader(call, cluster, request, canRepeat(command))).outcome;
@@ -56,7 +56,7 @@ export class Router {
 
   /**
    * Sends commands that can be repeated, in their order. A command that fails has its failure among the answers. Throws the
-   * problems `no-leader`, `busy` and `too-many-requests`.
+   * problems `no-leader` and `too-many-requests`.
    */
   async commands<C extends Command>(
     call: Call,
@@ -149,7 +149,7 @@ export class Router {
   }
 
   /**
-   * Asks one node after the other. `build` makes the request of each attempt. Throws `no-leader`, `timeout`, and the problems
+   * Asks one node after the other. `build` makes the request of each attempt. Throws `no-leader` and the problems
    * of full nodes.
    */
   async query<Q extends Query>(

@@ -30,7 +30,7 @@ export function upgradeRequired(detail: string): Problem {
 
 /**
  * A WebSocket to the nearest node of the cluster that accepts it. Throws the problems `no-leader`, `account-limit` and
- * `too-many-readers`.
+ * `too-many-requests`.
  */
 export async function openSocket(
   { api, call, cluster }: Visit,

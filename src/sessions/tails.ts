@@ -58,7 +58,7 @@ export class SessionTails {
 
   /**
    * Reserves the number and a place at the node until the tail begins, and runs `open`. Throws the problems `tail-refused`
-   * and `too-many-readers`.
+   * and `too-many-requests`.
    */
   async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
     if (this.#tails.has(id) || this.#reserved.has(id))
@@ -71,7 +71,7 @@ export class SessionTails {
         `The tails of a session have at most ${sessionLimits.credit} bytes of credit.`,
       );
     if (!this.#places.hasRoom(this.#home.tenant, 1))
-      throw new Problem("too-many-readers", "The node accepts no more tails of this tenant right now.");
+      throw new Problem("too-many-requests", "The node accepts no more tails of this tenant right now.");
     this.#reserved.set(id, credit);
     this.#places.take(this.#home.tenant, 1);
     try {

@@ -32,7 +32,7 @@ export function readMessages(request: Request): Promise<Uint8Array> {
 
 /**
  * The records of a body. The bytes are one record. For JSON (§9.1) the value is one record, or each element of an
- * array. Throws the problems `invalid-body` and `too-many-records`.
+ * array. Throws the problems `invalid-body` and `too-large`.
  */
 export function toRecords(body: Uint8Array, contentType: string | null): readonly LogRecord[] {
   if (body.length === 0) return [];
@@ -43,7 +43,7 @@ export function toRecords(body: Uint8Array, contentType: string | null): readonl
   const value = parseJson(text);
   if (Array.isArray(value) && value.length > MESSAGES_MAX) {
     const detail = `A body has at most ${MESSAGES_MAX} messages.`;
-    throw new Problem("too-many-records", detail, { members: { records_max: MESSAGES_MAX } });
+    throw new Problem("too-large", detail, { members: { records_max: MESSAGES_MAX } });
   }
   const start = rootStart(text);
   const messages = Array.isArray(value) ? elementsOf(text, start) : [valueAt(text, start)];
@@ -66,13 +66,13 @@ function valuesIn(body: Uint8Array): readonly LogRecord[] | null {
   return end !== none && blanksEnd(body, end) === body.length && records.length > 0 ? records : null;
 }
 
-/** The batch of some records; null for none. Throws the problem `batch-too-large`. */
+/** The batch of some records; null for none. Throws the problem `too-large`. */
 export function toBatch(records: readonly LogRecord[]): Batch | null {
   if (records.length === 0) return null;
   const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes <= BATCH_BYTES_MAX) return { count: records.length, records: encodeRecords(records) };
   const detail = `The messages have ${bytes} bytes; the limit is ${BATCH_BYTES_MAX}.`;
-  throw new Problem("batch-too-large", detail, { members: { bytes, bytes_max: BATCH_BYTES_MAX } });
+  throw new Problem("too-large", detail, { members: { bytes, bytes_max: BATCH_BYTES_MAX } });
 }
 
 export const DEFAULT_TYPE = "application/octet-stream";

@@ -174,7 +174,7 @@ describe("a body that is refused:", () => {
     let pulled = 0;
     const stream = new ReadableStream({ pull: () => void pulled++ }, { highWaterMark: 0 });
     const over = await api.append("a", stream, { "Content-Length": "99999999" });
-    expect(over).toMatchObject(problem(413, "body-too-large"));
+    expect(over).toMatchObject(problem(413, "too-large"));
     expect(pulled).toBe(0);
   });
 
@@ -189,7 +189,7 @@ describe("a body that is refused:", () => {
       },
     });
     const headers = { "Content-Length": String(chunks * 1_048_576) };
-    expect(await api.append("a", stream, headers)).toMatchObject(problem(413, "body-too-large"));
+    expect(await api.append("a", stream, headers)).toMatchObject(problem(413, "too-large"));
     expect(sent).toBe(chunks);
   });
 
@@ -205,7 +205,7 @@ describe("a body that is refused:", () => {
         isCancelled = true;
       },
     });
-    expect(await api.append("a", stream)).toMatchObject(problem(413, "body-too-large"));
+    expect(await api.append("a", stream)).toMatchObject(problem(413, "too-large"));
     expect(sent).toBeLessThan((8 + 16 + 1) * 1_048_576);
     expect(isCancelled).toBe(true);
   });

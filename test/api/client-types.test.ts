@@ -75,7 +75,7 @@ type Facts<Kind> = Omit<Extract<Problem, { readonly kind: Kind }>, "kind" | "sta
 const refusals: {
   readonly [Name in Reason]: readonly [
     Omit<Extract<Refusal, { readonly reason: Name }>, "reason">,
-    Facts<Name>,
+    Facts<Name extends "batch-too-large" ? "too-large" : Name>,
   ];
 } = {
   "log-not-found": [{}, {}],
@@ -124,7 +124,8 @@ it.each(Object.entries(refusals))(
   (reason, [refusal, facts]) => {
     const body = problemBody(refusalProblem({ reason, ...refusal } as Refusal, "orders"));
     const { kind, status, detail, ...told } = problemIn(body, body.status) ?? {};
-    expect({ kind, status, detail }).toEqual({ kind: reason, status: body.status, detail: body.detail });
+    const name = reason === "batch-too-large" ? "too-large" : reason;
+    expect({ kind, status, detail }).toEqual({ kind: name, status: body.status, detail: body.detail });
     expect(told).toEqual({ title: body.title, ...facts });
   },
 );

@@ -127,7 +127,7 @@ describe("problems", () => {
   });
 
   test("of configuration say so", async () => {
-    expect(await new Harness({}).send("GET", "/v1/logs")).toMatchObject(problem(503, "auth-not-configured"));
+    expect(await new Harness({}).send("GET", "/v1/logs")).toMatchObject(problem(500, "misconfigured"));
   });
 });
 

@@ -71,7 +71,7 @@ describe("an append", () => {
   it("is sent again as the same batch of the same producer until its answer comes", async () => {
     const { log, requests } = clientOf([
       lost,
-      problem("busy", 503, {}, later),
+      problem("unavailable", 503, {}, later),
       lost,
       Response.json(appended),
     ]);
@@ -298,7 +298,7 @@ describe("a request", () => {
     const removed = vi.spyOn(signal, "removeEventListener").mock;
     const any = vi.spyOn(AbortSignal, "any");
     const { log } = clientOf([
-      ...Array.from({ length: 20 }, () => problem("busy", 503, {}, later)),
+      ...Array.from({ length: 20 }, () => problem("unavailable", 503, {}, later)),
       ...Array.from({ length: 20 }, () => Response.json(appended)),
     ]);
     await Promise.all(Array.from({ length: 20 }, () => log.append({ json: 1 }, { signal })));

@@ -14,7 +14,16 @@ afterEach(() => {
 });
 
 const luck = fc.array(
-  fc.constantFrom<Luck>("fine", "fine", "busy", "unanswered", "lost", "late", "silent", "outcome-unknown"),
+  fc.constantFrom<Luck>(
+    "fine",
+    "fine",
+    "too-many-requests",
+    "unanswered",
+    "lost",
+    "late",
+    "silent",
+    "outcome-unknown",
+  ),
   { maxLength: 40 },
 );
 

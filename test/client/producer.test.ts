@@ -128,7 +128,7 @@ describe("a producer", () => {
   });
 
   it("goes on with a batch that was refused for now, and with those after it", async () => {
-    const { server, log } = scene("fine", "busy", "fine", "fine", "no-leader");
+    const { server, log } = scene("fine", "too-many-requests", "fine", "fine", "no-leader");
     expect(await append(log.producer(single), 1, 2, 3, 4)).toEqual([0, 1, 2, 3]);
     expect(server.log.values).toEqual([1, 2, 3, 4]);
   });

@@ -76,7 +76,7 @@ describe("an append", () => {
     expect(await appendOf(RECORD_BYTES_MAX)).toMatchObject({ status: 200 });
     expect(await appendOf(RECORD_BYTES_MAX + 1)).toMatchObject({
       status: 413,
-      body: { type: "/problems/record-too-large", bytes_max: RECORD_BYTES_MAX },
+      body: { type: "/problems/too-large", bytes_max: RECORD_BYTES_MAX },
     });
     const { records } = await readFrom(cluster.url, "large", "from=0");
     expect(records.map(({ data }) => data.length)).toEqual([RECORD_BYTES_MAX]);

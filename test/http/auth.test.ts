@@ -56,7 +56,7 @@ describe("without a secret", () => {
     for (const vars of [{}, { ADMIN_TOKEN: "", JWT_SECRET: "" }, { LOCAL: "off" }, { LOCAL: "1" }]) {
       const api = new Harness(vars);
       const answer = await api.send(method, path, { headers: as("") });
-      expect(answer.status).toBe(503);
+      expect(answer.status).toBe(500);
       if (method !== "HEAD") expect(answer.json.detail).toContain("wrangler secret put ADMIN_TOKEN");
       expect(answer.headers.get("Retry-After")).toBeNull();
       expect(api.nodes.touched.size).toBe(0);

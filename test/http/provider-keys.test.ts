@@ -53,7 +53,7 @@ async function finds(kid: string): Promise<boolean | "unavailable"> {
     return true;
   } catch (error) {
     if (error instanceof errors.JWKSNoMatchingKey) return false;
-    if (error instanceof Problem && error.kind === "keys-unavailable") return "unavailable";
+    if (error instanceof Problem && error.kind === "unavailable") return "unavailable";
     throw error;
   }
 }

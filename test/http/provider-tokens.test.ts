@@ -200,19 +200,19 @@ describe("a provider that can't be used", () => {
     provider.instead = instead;
     const vars = { ADMIN_TOKEN: "an-admin" };
     const answer = await ask(await signer.token(ours), vars);
-    expect(answer).toMatchObject(problem(503, "keys-unavailable"));
+    expect(answer).toMatchObject(problem(503, "unavailable"));
     expect(answer.headers.get("Retry-After")).toBe("1");
     expect(await ask("an-admin", vars)).toMatchObject(taken);
   });
 
   test("as it never answers", async () => {
     provider.instead = (response) => void response.flushHeaders();
-    expect(await ask(await signer.token(ours))).toMatchObject(problem(503, "keys-unavailable"));
+    expect(await ask(await signer.token(ours))).toMatchObject(problem(503, "unavailable"));
   });
 
   test("as it is down", async () => {
     await provider.stop();
-    expect(await ask(await signer.token(ours))).toMatchObject(problem(503, "keys-unavailable"));
+    expect(await ask(await signer.token(ours))).toMatchObject(problem(503, "unavailable"));
   });
 });
 

@@ -46,7 +46,7 @@ const api = async (path: string, method: string) =>
   (await miniflare.getWorker("timberline")).fetch(`http://x${path}`, { method });
 
 test("another Worker appends and reads without a token", async () => {
-  expect((await api("/v1/logs/a", "PUT")).status).toBe(503);
+  expect((await api("/v1/logs/a", "PUT")).status).toBe(500);
   await call("create", "a");
   expect(await call("append", "a")).toEqual([0, 1, 3]);
   expect(await call("read", "a")).toEqual({ closed: false, records: [{ id: 1 }, "text", [255]] });

@@ -55,7 +55,7 @@ describe.each([
     ["GET", "/v1/stream/a", refused],
     ["GET", "/v1/clusters/other", refused],
     ["GET", "/v1/clusters/main", { status: 200, json: { account_limit } }],
-    ["PUT", "/v1/clusters/main", problem(503, "bootstrap-incomplete", { account_limit })],
+    ["PUT", "/v1/clusters/main", problem(503, "cluster-incomplete", { account_limit })],
     [
       "DELETE",
       "/v1/stream/__ds/subscriptions/s",

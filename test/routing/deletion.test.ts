@@ -65,7 +65,7 @@ test("a cluster that is taken back just in time is not erased, whatever its node
   await isolate().delete();
   now = 2_000;
   nodes.down.add("eu/3");
-  await expect(isolate().undelete()).rejects.toMatchObject({ kind: "deletion-incomplete" });
+  await expect(isolate().undelete()).rejects.toMatchObject({ kind: "cluster-incomplete" });
   expect(nodes.deletions.get("eu/3")).toMatchObject({ eraseAt: 1_000 });
   expect(await isolate().truth()).toMatchObject({ eraseAt: null, isErased: false });
 });

@@ -40,7 +40,7 @@ test.each([
   expect(response.status).toBe(status);
   expect(await response.json()).toEqual({
     ...{
-      type: `/problems/${reason}`,
+      type: `/problems/${reason === "batch-too-large" ? "too-large" : reason}`,
       status,
       title: expect.any(String),
       detail: expect.stringMatching(/\.$/),

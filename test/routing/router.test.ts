@@ -122,7 +122,7 @@ describe("an append goes", () => {
   test("nowhere when the leader is busy", async () => {
     fail(1, "busy");
     const busy = await api.append("a", body, producer);
-    expect(busy).toMatchObject(problem(429, "busy"));
+    expect(busy).toMatchObject(problem(429, "too-many-requests"));
     expect(busy.headers.get("Retry-After")).toBe("1");
     fail(1, "lost-after");
     fail(2, "busy");
@@ -282,7 +282,7 @@ describe("a read goes", () => {
     async (fault) => {
       for (const node of [1, 2, 3]) fail(node, ...Array<Fault>(20).fill(fault));
       const full = await api.read("a");
-      expect(full).toMatchObject(problem(429, fault));
+      expect(full).toMatchObject(problem(429, "too-many-requests"));
       expect(full.headers.get("Retry-After")).toBe("1");
       expect(route()).toEqual(["1", "2", "3"]);
     },
@@ -323,7 +323,7 @@ describe("a read goes", () => {
 
   test("to no node for ever", async () => {
     for (const node of [1, 2, 3]) api.nodes.down.add(`main/${node}`);
-    expect(await api.read("a", "?timeout_ms=400")).toMatchObject(problem(503, "timeout"));
+    expect(await api.read("a", "?timeout_ms=400")).toMatchObject(problem(503, "no-leader"));
     expect(api.now).toBe(400);
   });
 });

@@ -124,7 +124,7 @@ describe("an append", () => {
     expect(problems()).toEqual([
       "/problems/invalid-body",
       "/problems/invalid-body",
-      "/problems/record-too-large",
+      "/problems/too-large",
       "/problems/invalid-body",
     ]);
     expect(wire.said.at(-1)).toMatchObject({ kind: "appended", start: 1 });
@@ -149,7 +149,7 @@ describe("an append", () => {
     expect(problems()).toEqual([
       "/problems/outcome-unknown",
       "/problems/too-many-requests",
-      "/problems/busy",
+      "/problems/too-many-requests",
     ]);
   });
 
@@ -506,7 +506,7 @@ describe("the places for tails at a node", () => {
     place.tailPlaces.take("", 99);
     await say(tail(1), tail(2), tail(3));
     expect(kinds()).toEqual(["welcome", "tailing", "error", "error"]);
-    expect(problems()).toEqual(["/problems/too-many-readers", "/problems/too-many-readers"]);
+    expect(problems()).toEqual(["/problems/too-many-requests", "/problems/too-many-requests"]);
     expect(place.tailPlaces.total).toBe(100);
   });
 

@@ -119,7 +119,7 @@ describe("the sessions of a tenant", () => {
     for (const { follow } of clients) await follow();
     const [late, other] = [client("a"), client("b")];
     await late.follow();
-    expect(late.wire.said.at(-1)).toMatchObject({ problem: { type: "/problems/too-many-readers" } });
+    expect(late.wire.said.at(-1)).toMatchObject({ problem: { type: "/problems/too-many-requests" } });
     clients[0]?.session.gone();
     await late.follow();
     await other.follow();

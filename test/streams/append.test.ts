@@ -53,10 +53,10 @@ describe("a body", () => {
     const api = await withStream(bytes);
     expect(await api.post("a", new Uint8Array(RECORD_BYTES_MAX), bytes)).toMatchObject({ status: 204 });
     const longer = new Uint8Array(RECORD_BYTES_MAX + 1);
-    expect(await api.post("a", longer, bytes)).toMatchObject(problem(413, "body-too-large"));
+    expect(await api.post("a", longer, bytes)).toMatchObject(problem(413, "too-large"));
     const text = JSON.stringify(["a".repeat(RECORD_BYTES_MAX / 2), "b".repeat(RECORD_BYTES_MAX / 2)]);
     await api.put("b", json);
-    expect(await api.post("b", text, json)).toMatchObject(problem(413, "batch-too-large"));
+    expect(await api.post("b", text, json)).toMatchObject(problem(413, "too-large"));
   });
 
   test("of JSON may have as many messages as a client gathers, and no more", async () => {
@@ -65,7 +65,7 @@ describe("a body", () => {
     expect(endOf(await api.post("a", many, json))).toMatchObject({ status: 204, next: MESSAGES_MAX });
     expect(await api.get("a")).toMatchObject({ text: many });
     const more = JSON.stringify(Array.from({ length: MESSAGES_MAX + 1 }, () => 1));
-    expect(await api.post("a", more, json)).toMatchObject(problem(413, "too-many-records"));
+    expect(await api.post("a", more, json)).toMatchObject(problem(413, "too-large"));
   });
 
   test("needs a type, which must be the type of the stream", async () => {

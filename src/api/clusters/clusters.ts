@@ -63,7 +63,7 @@ export function bootstrapRoute(routes: Routes, api: Api): void {
     description: "Idempotent: after a failure, the same request continues where it stopped.",
     tags: ["clusters"],
     allows: "admin" as const,
-    problems: ["cluster-deleted", "cluster-exists", "bootstrap-incomplete", "node-lost"] as const,
+    problems: ["cluster-deleted", "cluster-exists", "cluster-incomplete", "node-lost"] as const,
     params: z.object({ cluster: clusterName }),
     query: z.strictObject(deadlineQuery),
     body: clusterInput.optional(),
@@ -155,7 +155,7 @@ export function deleteClusterRoute(routes: Routes, api: Api): void {
     summary: "Delete a cluster",
     description:
       "All its logs and its archive go too. The cluster can be taken back until its nodes erase all that they hold, soon after `erased_at`. Backups stay. Its name is not used again. After a failure, send the same request again.",
-    problems: ["cluster-needed", "deletion-not-confirmed", "deletion-incomplete"] as const,
+    problems: ["cluster-needed", "cluster-incomplete"] as const,
     query: z.strictObject({
       ...deadlineQuery,
       confirm: z.string().optional().openapi({
@@ -170,7 +170,7 @@ export function deleteClusterRoute(routes: Routes, api: Api): void {
   };
   serve(routes, operation, async (c, { params: { cluster }, query }) => {
     if (query.confirm !== cluster)
-      throw new Problem("deletion-not-confirmed", `To delete the cluster, add ?confirm=${cluster}`);
+      throw new Problem("invalid-request", `To delete the cluster, add ?confirm=${cluster}`);
     const deleted = await deleteCluster(api, callOf(c, api.world, query.timeout_ms), cluster);
     return c.json(outputOf(deleted.cluster, deleted.eraseAt));
   });
@@ -186,7 +186,7 @@ export function undeleteClusterRoute(routes: Routes, api: Api): void {
     summary: "Take a deleted cluster back",
     description:
       "The cluster comes back with all that it had. That works until its nodes erase it, soon after `erased_at`. After a failure, send the same request again.",
-    problems: ["cluster-deleted", "cluster-needed", "deletion-incomplete"] as const,
+    problems: ["cluster-deleted", "cluster-needed", "cluster-incomplete"] as const,
     query: z.strictObject(deadlineQuery),
     responses: {
       200: { description: "It serves again.", ...json },

@@ -53,8 +53,8 @@ const problems = [
   "members-change-under-way",
   "stale-configuration",
   "cluster-size",
-  "bootstrap-incomplete",
-  "members-not-ready",
+  "cluster-incomplete",
+  "unavailable",
   "members-silent",
 ] as const;
 const responses = {
@@ -152,7 +152,7 @@ interface Attempt<Answer> {
 
 /**
  * Begins a change of members. Throws the problems `members-change-under-way`, `stale-configuration`,
- * `members-not-ready`, `members-silent`, `cluster-size`, `node-not-found`, `bootstrap-incomplete` and those of `Router.members`.
+ * `unavailable`, `members-silent`, `cluster-size`, `node-not-found`, `cluster-incomplete` and those of `Router.members`.
  */
 async function changeMembers(
   api: Api,
@@ -226,7 +226,7 @@ function refusalProblem(cluster: Cluster, asked: AskedChange, refused: MembersRe
   const configuration = configurationOf(refused.configuration, refused.configurationIndex);
   switch (refused.reason) {
     case "not-ready":
-      return new Problem("members-not-ready", "The leader has only just begun its term, or woken up.");
+      return new Problem("unavailable", "The leader has only just begun its term, or woken up.");
     case "change-under-way":
       return new Problem("members-change-under-way", "Another change of the members is under way.", {
         members: { configuration },

@@ -55,7 +55,7 @@ export function recoverRoute(routes: Routes, api: Api): void {
     allows: "admin" as const,
     problems: [
       "node-not-found",
-      "node-unreachable",
+      "unavailable",
       "recovery-has-leader",
       "recovery-members-differ",
       "recovery-half-snapshot",
@@ -110,7 +110,7 @@ async function findNode(
   if (limit !== undefined) throw limitReached(limit);
   const status = found.get(id) ?? "absent";
   if (status === "absent") throw nodeNotFound(cluster.name, id);
-  if (status === "unreachable") throw new Problem("node-unreachable", `Node ${id} did not answer in time.`);
+  if (status === "unreachable") throw new Problem("unavailable", `Node ${id} did not answer in time.`);
   return { cluster: cluster.name, id, region: status.identity.region };
 }
 

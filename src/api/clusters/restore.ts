@@ -54,7 +54,7 @@ export function restoreRoute(routes: Routes, api: Api): void {
         "producer-sequence-gap",
         "beyond-tail",
         "trimmed",
-        "batch-too-large",
+        "too-large",
       ],
       params: z.object({ cluster: clusterName }),
       query: z.strictObject(deadlineQuery),

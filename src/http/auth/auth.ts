@@ -30,7 +30,7 @@ export const everything: Grant = {
 
 /**
  * The permissions of the caller, which must include this action. Throws the problems `unauthorized`,
- * `forbidden`, `auth-not-configured` and `invalid-request`. `log` may be a prefix of names.
+ * `forbidden`, `misconfigured` and `invalid-request`. `log` may be a prefix of names.
  */
 export async function authorize(
   c: Context<AppEnv>,
@@ -76,8 +76,8 @@ export function allows(grant: Grant, action: Action, cluster: string, log: strin
 }
 
 /**
- * The permissions of a caller: by its token, or by the site's own login. Throws `unauthorized`, `auth-not-configured`,
- * `misconfigured`, `keys-unavailable`, `too-many-requests` and, for a token in the query, `forbidden`.
+ * The permissions of a caller: by its token, or by the site's own login. Throws `unauthorized`,
+ * `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query, `forbidden`.
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
@@ -106,12 +106,12 @@ function grantBySite(permissions: Permissions | null): Grant {
   return { actions, prefix, cluster, expiresAt, limits: { appendsPerSecond, bytes, logs, subscriptions } };
 }
 
-/** Without configured tokens only a local cluster serves requests. Throws `auth-not-configured`. */
+/** Without configured tokens only a local cluster serves requests. Throws `misconfigured`. */
 export function assertConfigured(env: Env): void {
   if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
   const how =
     "Set one with `wrangler secret put ADMIN_TOKEN` or `wrangler secret put JWT_SECRET`, or set JWKS_URL.";
-  throw new Problem("auth-not-configured", `No secret is configured, so every request is refused. ${how}`);
+  throw new Problem("misconfigured", `No secret is configured, so every request is refused. ${how}`);
 }
 
 async function grantOf(token: string, settings: TokenSettings): Promise<Grant> {

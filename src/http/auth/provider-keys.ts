@@ -54,7 +54,7 @@ export class ProviderKeys {
     this.#around = around;
   }
 
-  /** The key of a token. Throws `JWKSNoMatchingKey`, and the problem `keys-unavailable` if no keys were ever fetched. */
+  /** The key of a token. Throws `JWKSNoMatchingKey`, and the problem `unavailable` if no keys were ever fetched. */
   readonly keyOf: JWTVerifyGetKey = async (header, token) => {
     if (this.#keys === null) await this.#renewed();
     else if (this.#around.now() >= this.#fetchedAt + keyTimes.freshMs) await this.#renew();
@@ -70,10 +70,7 @@ export class ProviderKeys {
 
   #known(): ReturnType<typeof createLocalJWKSet> {
     if (this.#keys !== null) return this.#keys;
-    throw new Problem(
-      "keys-unavailable",
-      "The keys of the identity provider (JWKS_URL) could not be fetched.",
-    );
+    throw new Problem("unavailable", "The keys of the identity provider (JWKS_URL) could not be fetched.");
   }
 
   /** Renews the keys, or waits while another request does, for no longer than that may take. */

@@ -10,7 +10,7 @@ export const CLOCK_TOLERANCE_S = 5;
 /** The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted. */
 const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
 
-/** The claims of a signed token (JWT, RFC 7519). Throws the problems `unauthorized` and `keys-unavailable`. */
+/** The claims of a signed token (JWT, RFC 7519). Throws the problems `unauthorized` and `unavailable`. */
 export async function verified(token: string, settings: TokenSettings): Promise<JWTPayload> {
   try {
     return await verify(token, settings);

@@ -42,7 +42,7 @@ export const batchInput = z
 
 /**
  * The batch in the body of an append, within all limits. Throws the problems of `readBody`, `invalid-body`,
- * `record-too-large`, `batch-too-large`, `too-many-records` and `unsupported-media-type`.
+ * `too-large` and `unsupported-media-type`.
  */
 export async function readBatch(request: Request): Promise<SentBatch> {
   const { essence, charset } = parseMediaType(request.headers.get("Content-Type"));
@@ -65,8 +65,8 @@ function onlyRecords(bytes: Uint8Array): SentBatch | null {
 }
 
 /**
- * The records that JSON gives, as one batch; `sources` are the texts of their `json`. Throws `invalid-body`,
- * `record-too-large` and `batch-too-large`.
+ * The records that JSON gives, as one batch; `sources` are the texts of their `json`. Throws `invalid-body` and
+ * `too-large`.
  */
 export function toBatch(
   inputs: readonly RecordInput[],
@@ -209,7 +209,7 @@ const lengthBytes = 4;
 
 /**
  * The batch in a framed body: before each record its length, in 4 bytes, big-endian. As in a body that is one record, each
- * is a text if it is UTF-8. Changes `body`. Throws `invalid-body`, `record-too-large`, `batch-too-large` and `too-many-records`.
+ * is a text if it is UTF-8. Changes `body`. Throws `invalid-body` and `too-large`.
  */
 function framedBatch(body: Uint8Array): Batch {
   const sizes = takeSizes(body);
@@ -251,7 +251,7 @@ function cutOff(record: number, size: number, left: number): Problem {
   return new Problem("invalid-body", detail, { members: { record } });
 }
 
-/** Throws `record-too-large` or `batch-too-large` unless records of these sizes, in bytes, may be one batch. */
+/** Throws `too-large` unless records of these sizes, in bytes, may be one batch. */
 function assertSizes(sizes: readonly number[]): void {
   let sum = 0;
   for (const [at, bytes] of sizes.entries()) {
@@ -260,18 +260,18 @@ function assertSizes(sizes: readonly number[]): void {
   }
   if (sum <= BATCH_BYTES_MAX) return;
   const detail = `The batch has ${sum} bytes; it may have ${BATCH_BYTES_MAX}.`;
-  throw new Problem("batch-too-large", detail, { members: { bytes: sum, bytes_max: BATCH_BYTES_MAX } });
+  throw new Problem("too-large", detail, { members: { bytes: sum, bytes_max: BATCH_BYTES_MAX } });
 }
 
 function recordTooLarge(at: number, bytes: number): Problem {
   const detail = `Record ${at} has ${bytes} bytes; it may have ${RECORD_BYTES_MAX}.`;
-  return new Problem("record-too-large", detail, {
+  return new Problem("too-large", detail, {
     members: { record: at, bytes, bytes_max: RECORD_BYTES_MAX },
   });
 }
 
-/** The problem `too-many-records`. */
+/** The problem `too-large`. */
 function tooMany(): Problem {
   const detail = `A batch has at most ${BATCH_RECORDS_MAX} records.`;
-  return new Problem("too-many-records", detail, { members: { records_max: BATCH_RECORDS_MAX } });
+  return new Problem("too-large", detail, { members: { records_max: BATCH_RECORDS_MAX } });
 }

@@ -28,7 +28,7 @@ export class Control {
     this.#now = now;
   }
 
-  /** Returns the subscription and whether it is new, or a refusal (§6.2). Throws the problem `busy`. */
+  /** Returns the subscription and whether it is new, or a refusal (§6.2). Throws the problem `too-many-requests`. */
   async put(operation: Creation): Promise<Made | SubscriptionRefusal> {
     const hash = await configurationHash(operation.configuration);
     for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
@@ -174,7 +174,7 @@ function exists(id: string): SubscriptionRefusal {
 }
 
 function tooMany(max: number): SubscriptionRefusal {
-  return refusal("TOO_MANY_SUBSCRIPTIONS", `Tokens for the same logs have at most ${max} subscriptions.`);
+  return refusal("QUOTA_EXCEEDED", `Tokens for the same logs have at most ${max} subscriptions.`);
 }
 
 function tooManyStreams(): SubscriptionRefusal {

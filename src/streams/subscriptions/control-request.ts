@@ -98,14 +98,14 @@ export async function operate(
   }
 }
 
-/** Awaits a read from the deliverer. If it fails, nothing has changed. Throws the problems `timeout` and `account-limit`. */
+/** Awaits a read from the deliverer. If it fails, nothing has changed. Throws the problems `unavailable` and `account-limit`. */
 async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<T> {
   try {
     return await reading;
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
     if (cause.limit !== undefined) throw limitReached(cause.limit);
-    throw new Problem("timeout", `The ${what} of the subscriptions could not be read in time.`, { cause });
+    throw new Problem("unavailable", `The ${what} of the subscriptions could not be read in time.`, { cause });
   }
 }
 
@@ -132,7 +132,7 @@ export function parsed<T extends z.ZodType>(schema: T, value: unknown, where: st
 /**
  * Checks that the request's token allows `action` on all of these streams; for a pattern, on all streams with its prefix.
  * Without targets, it must allow the action on some streams. Throws the problems `unauthorized`, `forbidden` and
- * `auth-not-configured`.
+ * `misconfigured`.
  */
 export async function authorizeTargets(
   c: Context<AppEnv>,
@@ -212,7 +212,7 @@ export class KnownKeys {
 
   /**
    * The keys of the cluster in the path, at most `ageMs` old. A cluster that is not there has none. Throws the problem
-   * `timeout`.
+   * `unavailable`.
    */
   async of(c: Context<AppEnv>, ageMs: number = keptMs): Promise<CallerKeys> {
     const cluster = clusterNameIn(c);

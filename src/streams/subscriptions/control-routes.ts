@@ -126,7 +126,7 @@ const putRoute: Route = {
     ...refusals(
       "WEBHOOK_URL_REJECTED",
       "SUBSCRIPTION_ALREADY_EXISTS",
-      "TOO_MANY_SUBSCRIPTIONS",
+      "QUOTA_EXCEEDED",
       "INVALID_OFFSET",
     ),
   },

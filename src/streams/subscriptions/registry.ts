@@ -353,5 +353,5 @@ function waitsSince({ wake }: Subscription): number | null {
 
 /** The problem if other writers were faster at each attempt. Nothing was written. */
 export function busy(): Problem {
-  return new Problem("busy", "Too many changes of the subscription at once.");
+  return new Problem("too-many-requests", "Too many changes of the subscription at once.");
 }

@@ -127,7 +127,7 @@ export class Subscriptions {
     return this.#keys.ofCallers();
   }
 
-  /** Throws the problems of `Router`, `busy`, `overtaken` and `too-many-requests`. */
+  /** Throws the problems of `Router`, `overtaken` and `too-many-requests`. */
   async operate(operation: PaidOperation): Promise<OperationReply> {
     await this.#load();
     const known = "id" in operation ? this.#registry.find(operation.id) : null;

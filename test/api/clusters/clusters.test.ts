@@ -54,7 +54,7 @@ describe("bootstrap", () => {
     await put("main");
     api.nodes.down.add("one/3");
     const refused = await put("one");
-    expect(refused).toMatchObject(problem(503, "bootstrap-incomplete"));
+    expect(refused).toMatchObject(problem(503, "cluster-incomplete"));
     expect(refused.headers.get("Retry-After")).toBe("1");
     expect((await api.send("GET", "/v1/clusters")).json.clusters).toHaveLength(1);
     expect(await api.send("GET", "/v1/clusters/one/logs")).toMatchObject(problem(404, "cluster-not-found"));
@@ -110,7 +110,7 @@ describe("bootstrap", () => {
       problem(415, "unsupported-media-type"),
     );
     const huge = { body: "x".repeat(4_097), headers: { "Content-Type": "application/json" } };
-    expect(await api.send("PUT", "/v1/clusters/one", huge)).toMatchObject(problem(413, "body-too-large"));
+    expect(await api.send("PUT", "/v1/clusters/one", huge)).toMatchObject(problem(413, "too-large"));
   });
 
   test.each(["_one", "One", "-one", "a_b", "x".repeat(64), "a%2Fb", "%00"])(

@@ -91,7 +91,7 @@ describe("a deleted cluster", () => {
 
 describe("a deletion", () => {
   test.each(["", "?confirm=", "?confirm=main", "?confirm=EU"])("with %j is refused", async (query) => {
-    expect(await remove(api, query)).toMatchObject(problem(400, "deletion-not-confirmed"));
+    expect(await remove(api, query)).toMatchObject(problem(400, "invalid-request"));
     expect(await names()).toEqual(["main", "eu"]);
   });
 
@@ -105,13 +105,13 @@ describe("a deletion", () => {
 
   test("that reaches not all nodes goes on where it stopped, and so does its end", async () => {
     api.nodes.down.add("eu/3");
-    expect(await remove()).toMatchObject(problem(503, "deletion-incomplete"));
+    expect(await remove()).toMatchObject(problem(503, "cluster-incomplete"));
     api.nodes.down.clear();
     const erasedAt = api.now + weekMs;
     api.now += minuteMs;
     expect(await remove()).toMatchObject({ status: 200, json: { erased_at: erasedAt } });
     api.nodes.down.add("eu/2");
-    expect(await undelete()).toMatchObject(problem(503, "deletion-incomplete"));
+    expect(await undelete()).toMatchObject(problem(503, "cluster-incomplete"));
     api.nodes.down.clear();
     expect(await undelete()).toMatchObject({ status: 200 });
     expect(deletions()).toEqual(Array(3).fill({ cluster: "eu", version: 3, eraseAt: null, isErased: false }));

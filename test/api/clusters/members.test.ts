@@ -155,14 +155,14 @@ describe("a change that does not come about", () => {
     expect(await change({ add: [{ region: "oc" }] })).toMatchObject({ status: 202, json: { added: [4] } });
     api.nodes.membership.refusals.push(...Array(1_000).fill("not-ready"));
     const late = await remove(4, "?timeout_ms=500");
-    expect(late).toMatchObject(problem(503, "members-not-ready"));
+    expect(late).toMatchObject(problem(503, "unavailable"));
     expect(late.headers.get("Retry-After")).toBe("1");
   });
 
   test("changes nothing when a new node can't be reached", async () => {
     api.nodes.down.add("main/5");
     const places = { add: [{ region: "oc" }, { region: "me" }] };
-    expect(await change(places)).toMatchObject(problem(503, "bootstrap-incomplete"));
+    expect(await change(places)).toMatchObject(problem(503, "cluster-incomplete"));
     expect(await members()).toEqual([1, 2, 3]);
     api.nodes.down.clear();
     expect(await change(places)).toMatchObject({ status: 202, json: { added: [4, 5] } });
@@ -257,7 +257,7 @@ describe("a body that is refused:", () => {
     const text = { body: "region: oc", headers: { "Content-Type": "text/plain" } };
     const path = "/v1/clusters/main/members";
     expect(await api.send("POST", path, text)).toMatchObject(problem(415, "unsupported-media-type"));
-    expect(await change("x".repeat(4_097))).toMatchObject(problem(413, "body-too-large"));
+    expect(await change("x".repeat(4_097))).toMatchObject(problem(413, "too-large"));
   });
 
   test.each(["0", "-1", "x", "01", "1.0", "9007199254740992"])("the number %s in a path", async (id) => {

@@ -194,7 +194,7 @@ describe("a recovery is refused, and nothing happens,", () => {
   test("for one that can't be reached", async () => {
     lose(1, 2, 3);
     const refused = await recover(3, { lost: [1, 2], ...accepted });
-    expect(refused).toMatchObject(problem(503, "node-unreachable"));
+    expect(refused).toMatchObject(problem(503, "unavailable"));
     expect(refused.headers.get("Retry-After")).toBe("1");
     expect(asked()).toEqual([]);
   });

@@ -34,9 +34,7 @@ describe("what editors and other systems add to JSON", () => {
     const headers = { "Content-Type": "application/x-ndjson" };
     const body = '{"data":"x"}\n\n'.repeat(1_000);
     expect((await api.append("a", body, headers)).json).toMatchObject({ start: 0, end: 1_000 });
-    expect(await api.append("a", `${body}{"data":"x"}`, headers)).toMatchObject(
-      problem(413, "too-many-records"),
-    );
+    expect(await api.append("a", `${body}{"data":"x"}`, headers)).toMatchObject(problem(413, "too-large"));
   });
 
   test("a byte-order mark before a JSON body is ignored in all faces", async () => {
@@ -185,12 +183,12 @@ describe("framed records", () => {
   test("are refused without a record, and beyond each limit", async () => {
     expect(await append()).toMatchObject(problem(400, "invalid-body"));
     expect(await append(...Array.from({ length: 1_001 }, () => frame("")))).toMatchObject(
-      problem(413, "too-many-records"),
+      problem(413, "too-large"),
     );
     const half = new Uint8Array(BATCH_BYTES_MAX / 2 + 1);
-    expect(await append(frame(half), frame(half))).toMatchObject(problem(413, "batch-too-large"));
+    expect(await append(frame(half), frame(half))).toMatchObject(problem(413, "too-large"));
     expect(await append(frame(""), frame(new Uint8Array(RECORD_BYTES_MAX + 1)))).toMatchObject(
-      problem(413, "record-too-large", { record: 1 }),
+      problem(413, "too-large", { record: 1 }),
     );
     expect((await api.read("a")).json.records).toEqual([]);
   });
@@ -250,7 +248,7 @@ describe("limits, to the byte:", () => {
     expect(await api.appendRecords("a", fits)).toMatchObject({ status: 200 });
     const over = await api.appendRecords("a", { data: `${fits.data}x`, headers });
     expect(over).toMatchObject(
-      problem(413, "record-too-large", {
+      problem(413, "too-large", {
         record: 0,
         bytes: RECORD_BYTES_MAX + 1,
         bytes_max: RECORD_BYTES_MAX,
@@ -260,7 +258,7 @@ describe("limits, to the byte:", () => {
 
   test("a raw record, with a length and without", async () => {
     const type = { "Content-Type": "text/plain" };
-    const over = problem(413, "body-too-large", { bytes_max: RECORD_BYTES_MAX });
+    const over = problem(413, "too-large", { bytes_max: RECORD_BYTES_MAX });
     const raw = (bytes: number) => [text(bytes), new Blob([text(bytes)]).stream()];
     for (const body of raw(RECORD_BYTES_MAX))
       expect(await api.append("a", body, type)).toMatchObject({ status: 200 });
@@ -272,9 +270,7 @@ describe("limits, to the byte:", () => {
     const half = { data: text(BATCH_BYTES_MAX / 2) };
     expect(await api.appendRecords("a", half, half)).toMatchObject({ status: 200 });
     const members = { bytes: BATCH_BYTES_MAX + 1, bytes_max: BATCH_BYTES_MAX };
-    expect(await api.appendRecords("a", half, half, data)).toMatchObject(
-      problem(413, "batch-too-large", members),
-    );
+    expect(await api.appendRecords("a", half, half, data)).toMatchObject(problem(413, "too-large", members));
   });
 
   test("a batch in its longest JSON form", async () => {
@@ -291,7 +287,7 @@ describe("limits, to the byte:", () => {
     expect((await api.append("a", body(1_000), headers)).json).toMatchObject({ end: 1_000 });
     for (const count of [1_001, 5_000]) {
       expect(await api.append("a", body(count), headers)).toMatchObject(
-        problem(413, "too-many-records", { records_max: 1_000 }),
+        problem(413, "too-large", { records_max: 1_000 }),
       );
     }
   });
@@ -310,7 +306,7 @@ describe("limits, to the byte:", () => {
     const huge = new Uint8Array(JSON_BODY_BYTES_MAX + 1);
     for (const body of [huge, new Blob([huge]).stream()]) {
       expect(await api.append("a", body)).toMatchObject(
-        problem(413, "body-too-large", { bytes_max: JSON_BODY_BYTES_MAX }),
+        problem(413, "too-large", { bytes_max: JSON_BODY_BYTES_MAX }),
       );
     }
   });

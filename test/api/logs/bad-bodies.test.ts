@@ -56,7 +56,7 @@ describe.each(routes)("$method $path refuses a body that is", ({ method, path, v
   });
 
   test("huge, of another type, compressed, or of another length than it says", async () => {
-    expect(await send(`${text}${" ".repeat(5_000)}`)).toMatchObject(problem(413, "body-too-large"));
+    expect(await send(`${text}${" ".repeat(5_000)}`)).toMatchObject(problem(413, "too-large"));
     for (const headers of [
       { "Content-Type": "text/plain" },
       { "Content-Type": "" },

@@ -77,7 +77,7 @@ describe("a session", () => {
 
   test("is refused where every node has enough of them, or none can be reached", async () => {
     for (const node of ["main/1", "main/2", "main/3"]) api.nodes.socketFaults.set(node, 429);
-    expect(await refused("/v1/sessions")).toMatchObject(problem(429, "too-many-readers"));
+    expect(await refused("/v1/sessions")).toMatchObject(problem(429, "too-many-requests"));
     for (const node of ["main/1", "main/2", "main/3"]) api.nodes.socketFaults.set(node, 404);
     expect(await refused("/v1/sessions")).toMatchObject(problem(503, "no-leader"));
   });

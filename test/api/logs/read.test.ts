@@ -276,7 +276,7 @@ describe("what a read asks of a node", () => {
     const answer = { kind: "failure", reason: "timeout", leader: null } as const;
     vi.spyOn(api.nodes, "ask").mockResolvedValue({ answer, members: null });
     const refused = await api.read("a", "?timeout_ms=300");
-    expect(refused).toMatchObject(problem(503, "timeout"));
+    expect(refused).toMatchObject(problem(503, "no-leader"));
     expect(refused.headers.get("Retry-After")).toBe("1");
     expect(api.now).toBe(300);
   });

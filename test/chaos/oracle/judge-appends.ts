@@ -54,7 +54,7 @@ function judgeOutcome({ attempts, isDoomed }: Append, start: number | null): rea
 }
 
 /** Refusals that any append may get while nodes fail. */
-const always = ["no-leader", "busy", "too-many-requests", "storage-full"];
+const always = ["no-leader", "too-many-requests", "storage-full"];
 /** Refusals of a producer's later batches, after one was refused. */
 const ofProducers = ["producer-sequence-gap"];
 const ofDoomed = ["sequence-mismatch", "producer-sequence-gap"];

@@ -150,7 +150,7 @@ describe("a subscription", () => {
       return (await stage.operate({ kind: "put", ...wanted })).status;
     };
     for (let at = 0; at < SUBSCRIPTIONS_MAX; at += 1) await made(String(at), "a/");
-    expect([await made("one", "a/"), await made("one", "b/")]).toEqual([409, 201]);
+    expect([await made("one", "a/"), await made("one", "b/")]).toEqual([403, 201]);
   });
 
   it("with a pattern that matches too many streams is refused", async () => {

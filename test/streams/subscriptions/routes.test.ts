@@ -313,7 +313,7 @@ describe("an object that can't be reached", () => {
   it("is sent no change if it does not tell its time, and the answer says that nothing happened", async () => {
     const { send, deliverers } = served();
     deliverers.isDown = true;
-    expect(await send("PUT", "subscriptions/x", pull)).toMatchObject(refusal(503, "TIMEOUT"));
+    expect(await send("PUT", "subscriptions/x", pull)).toMatchObject(refusal(503, "UNAVAILABLE"));
     expect(deliverers.operations).toEqual([]);
   });
 
@@ -470,7 +470,7 @@ describe("authorization", () => {
       ["POST", "subscriptions/s/ack"],
     ] as const)
       expect(await ask(method, path, method === "POST" ? {} : undefined)).toMatchObject(
-        refusal(503, "AUTH_NOT_CONFIGURED"),
+        refusal(500, "MISCONFIGURED"),
       );
     expect(deliverers.touched.size).toBe(0);
   });
