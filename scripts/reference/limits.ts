@@ -1,6 +1,6 @@
+import { JSON_DEPTH_MAX } from "../../src/http/json-scanner.ts";
 import type { ProblemName } from "../../src/http/problem-table.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/http/records-in/append-body.ts";
-import { JSON_DEPTH_MAX } from "../../src/http/records-in/record-input.ts";
 import { PAGE_RECORDS_MAX } from "../../src/http/records-out/read-parameters.ts";
 import {
   BATCH_BYTES_MAX,

@@ -1,11 +1,15 @@
 import { HEADERS_MAX } from "../log/limits.ts";
 
 /**
- * Checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where it ends, without making values of it. Each function returns
- * the position after what begins at `at`; `none`: it is not there, or has half of a surrogate pair, which only `\u` can write.
+ * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that they can be kept as they
+ * were sent. It takes linear time, and builds no values. Each function named `…End` returns the position after its part, or `none`.
  */
 
+/** There is no such part here: the JSON is wrong, is nested too deep, or has half of a surrogate pair, which UTF-8 can't hold. */
 export const none = -1;
+
+/** How deep a JSON value may be nested. */
+export const JSON_DEPTH_MAX = 128;
 
 /** Signs of JSON in UTF-8. */
 export const quote = 0x22;
@@ -20,10 +24,10 @@ const minus = 0x2d;
 const plus = 0x2b;
 const point = 0x2e;
 const zero = 0x30;
-const smallD = 0x64;
+const smallA = 0x61;
 const smallE = 0x65;
 const smallU = 0x75;
-/** What may follow a backslash, beside `u`. */
+/** The letters that may follow a backslash, besides `u`. */
 const escapeLetters = Uint8Array.from('"\\/bfnrt', (letter) => letter.charCodeAt(0));
 
 /** 1 for each byte that stands for itself in a string: all but `"`, `\` and control characters. */
@@ -31,7 +35,7 @@ const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
   byte < 0x20 || byte === quote || byte === backslash ? 0 : 1,
 );
 
-/** `room`: how deep arrays and objects may be nested. */
+/** The end of any value. `room` is how deep its arrays and objects may be nested. */
 export function valueEnd(bytes: Uint8Array, at: number, room: number): number {
   switch (bytes[at]) {
     case quote:
@@ -62,24 +66,36 @@ export function stringEnd(bytes: Uint8Array, start: number): number {
   }
 }
 
-/** After the bytes before `end` that stand for themselves in a string. */
+/** The end of a run of bytes that need no escape in a string. It is `end` at the latest. */
 export function plainEnd(bytes: Uint8Array, start: number, end = bytes.length): number {
   let at = start;
   while (at < end && isPlain[bytes[at] ?? 0] === 1) at += 1;
   return at;
 }
 
-/** Without strings and expressions: a text may be full of escapes. */
+/** The end of an escape, or of the two escapes of a surrogate pair. It builds no string, because a text may be full of escapes. */
 function escapeEnd(bytes: Uint8Array, at: number): number {
-  const letter = bytes[at + 1] ?? 0;
-  if (escapeLetters.includes(letter)) return at + 2;
-  if (letter !== smallU) return none;
-  for (let i = 2; i < 6; i += 1) if (!isHexDigit(bytes[at + i] ?? 0)) return none;
-  const isHalfOfPair = ((bytes[at + 2] ?? 0) | 0x20) === smallD && (bytes[at + 3] ?? 0) >= 0x38;
-  return isHalfOfPair ? none : at + 6;
+  if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
+  const unit = codeUnitAt(bytes, at);
+  if (unit === none) return none;
+  if (unit < 0xd800 || unit > 0xdfff) return at + 6;
+  const second = codeUnitAt(bytes, at + 6);
+  return unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff ? at + 12 : none;
 }
 
-/** After an array or an object that begins at `start`, and has its end `close`. `partEnd` gives the end of an element or a member. */
+/** The number in the escape `\uXXXX` at `at`, or `none`. */
+function codeUnitAt(bytes: Uint8Array, at: number): number {
+  if (bytes[at] !== backslash || bytes[at + 1] !== smallU) return none;
+  let unit = 0;
+  for (let i = 2; i < 6; i += 1) {
+    const byte = bytes[at + i] ?? 0;
+    if (!isHexDigit(byte)) return none;
+    unit = 16 * unit + (isDigit(byte) ? byte - zero : (byte | 0x20) - smallA + 10);
+  }
+  return unit;
+}
+
+/** The end of the array or object at `start`, whose last sign is `close`. `partEnd` gives the end of an element or a member. */
 export function partsEnd(
   bytes: Uint8Array,
   start: number,
@@ -103,7 +119,7 @@ function memberEnd(bytes: Uint8Array, at: number, room: number): number {
   return value === none ? none : valueEnd(bytes, value, room);
 }
 
-/** Where the value of the member begins whose name is at `at`. */
+/** The start of a member's value. The member's name is at `at`. */
 export function valueOfMember(bytes: Uint8Array, at: number): number {
   const nameEnd = bytes[at] === quote ? stringEnd(bytes, at) : none;
   if (nameEnd === none) return none;
@@ -126,7 +142,7 @@ function numberEnd(bytes: Uint8Array, start: number): number {
   return digitsEnd(bytes, sign === plus || sign === minus ? at + 2 : at + 1);
 }
 
-/** After one or more digits. */
+/** The end of one or more digits. */
 function digitsEnd(bytes: Uint8Array, start: number): number {
   let at = start;
   while (isDigit(bytes[at] ?? 0)) at += 1;
@@ -135,9 +151,9 @@ function digitsEnd(bytes: Uint8Array, start: number): number {
 
 const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
 const isHexDigit = (byte: number): boolean =>
-  isDigit(byte) || ((byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x66);
+  isDigit(byte) || ((byte | 0x20) >= smallA && (byte | 0x20) <= 0x66);
 
-/** After white space, if there is any. */
+/** The end of white space, which may be empty. */
 export function blanksEnd(bytes: Uint8Array, start: number): number {
   let at = start;
   while (isBlank(bytes[at])) at += 1;
@@ -148,147 +164,65 @@ export function blanksEnd(bytes: Uint8Array, start: number): number {
 const isBlank = (byte: number | undefined): boolean =>
   byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 
-/**
- * Finds the values in a JSON text (RFC 8259), so that each can be kept as it was sent. Only for a text that
- * `JSON.parse` has accepted: nothing is checked again. Linear, and without recursion, so a text may be nested deeper than
- * `json-scanner.ts` allows, and a problem can say so.
- */
+/** Why the scanner refuses JSON that `JSON.parse` accepts, as the end of a sentence. */
+export const unscannable = `has a string that is not well-formed Unicode, or is nested deeper than ${JSON_DEPTH_MAX}`;
 
-/** The place of a value, from its first character to after its last, and its depth; 0: it is not a container. */
-export interface Extent {
-  readonly start: number;
+export interface ScannedObject {
+  /** Where the value of each member begins, by name. */
+  readonly starts: ReadonlyMap<string, number>;
   readonly end: number;
-  readonly depth: number;
+  /** The value of a member, as it was sent. Null: there is no such member. */
+  member(name: string): Uint8Array | null;
 }
 
-/** Where the value of the whole text begins. */
-export function rootStart(text: string): number {
-  return skipBlanks(text, 0);
+/**
+ * Scans the record at `start` in valid JSON. If it can't be kept, the result says why, as the end of a sentence. A name must
+ * not be there twice, also among the headers, because `JSON.parse` would drop its first value.
+ */
+export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): ScannedObject | string {
+  const record = scanObject(bytes, start);
+  const headersAt = typeof record === "string" ? undefined : record.starts.get("headers");
+  const headers = headersAt === undefined ? null : scanObject(bytes, headersAt);
+  return typeof headers === "string" ? headers : record;
 }
 
-/** The elements of the array at `start`. */
-export function elementsOf(text: string, start: number): readonly Extent[] {
-  const elements: Extent[] = [];
-  let at = skipBlanks(text, start + 1);
-  while (text.charCodeAt(at) !== closeArray) {
-    const element = valueAt(text, at);
-    elements.push(element);
-    at = next(text, element.end);
-  }
-  return elements;
-}
-
-/** The member `name` of the object at `start`: the last one, like `JSON.parse`. Null: there is none. */
-export function memberOf(text: string, start: number, name: string): Extent | null {
-  let found: Extent | null = null;
-  for (const member of membersOf(text, start)) if (member.name === name) found = member;
-  return found;
-}
-
-/** A name that the record at `start` has twice, itself or among its headers: `JSON.parse` drops the first value. Null: none. */
-export function repeatedIn(text: string, start: number): string | null {
-  const headers = memberOf(text, start, "headers");
-  return repeated(namesOf(text, start)) ?? (headers && repeated(namesOf(text, headers.start)));
-}
-
-function repeated(names: readonly string[]): string | null {
-  const seen = new Set<string>();
-  for (const name of names) {
-    if (seen.has(name)) return name;
-    seen.add(name);
-  }
-  return null;
-}
-
-/** The names of the members of the object at `start`, as often as they are there. */
-export function namesOf(text: string, start: number): readonly string[] {
-  return Array.from(membersOf(text, start), ({ name }) => name);
-}
-
-/** The members of the object at `start`: the place of each value, and its name. Another value has none. */
-function* membersOf(text: string, start: number): Generator<Extent & { readonly name: string }> {
-  if (text.charCodeAt(start) !== openObject) return;
-  let at = skipBlanks(text, start + 1);
-  while (text.charCodeAt(at) !== closeObject) {
-    const nameEnd = quotedEnd(text, at);
-    const value = valueAt(text, skipBlanks(text, skipBlanks(text, nameEnd) + 1));
-    yield { ...value, name: nameIn(text.slice(at, nameEnd)) };
-    at = next(text, value.end);
-  }
-}
-
-/** The name that a string's text stands for. Few names have an escape. */
-function nameIn(text: string): string {
-  return text.includes("\\") ? JSON.parse(text) : text.slice(1, -1);
-}
-
-/** Whether a string in the text has half of a surrogate pair, which only `\u` can write, and UTF-8 can't. */
-export function hasLoneSurrogate(text: string): boolean {
-  if (!/\\u[dD][89a-fA-F]/.test(text)) return false;
-  for (let at = text.indexOf('"'); at !== -1; ) {
-    const end = quotedEnd(text, at);
-    if (!(JSON.parse(text.slice(at, end)) as string).isWellFormed()) return true;
-    at = text.indexOf('"', end);
-  }
-  return false;
-}
-
-/** The value that begins at `start`. */
-export function valueAt(text: string, start: number): Extent {
-  const first = text.charCodeAt(start);
-  if (first === quote) return { start, end: quotedEnd(text, start), depth: 0 };
-  if (first === openArray || first === openObject) return containerAt(text, start);
-  let end = start;
-  while (end < text.length && !isEndOfScalar(text.charCodeAt(end))) end += 1;
-  return { start, end, depth: 0 };
-}
-
-function containerAt(text: string, start: number): Extent {
-  let open = 1;
-  let depth = 1;
-  let at = start + 1;
-  while (open > 0) {
-    const sign = text.charCodeAt(at);
-    if (sign === quote) {
-      at = quotedEnd(text, at);
-      continue;
+/** A value that is not an object has no members. */
+function scanObject(bytes: Uint8Array, start: number): ScannedObject | string {
+  const starts = new Map<string, number>();
+  let fault = unscannable;
+  const note = (name: string, at: number): number => {
+    if (!starts.has(name)) {
+      starts.set(name, at);
+      return valueEnd(bytes, at, JSON_DEPTH_MAX);
     }
-    if (sign === openArray || sign === openObject) open += 1;
-    else if (sign === closeArray || sign === closeObject) open -= 1;
-    depth = Math.max(depth, open);
-    at += 1;
-  }
-  return { start, end: at, depth };
+    fault = `has ${JSON.stringify(name)} twice`;
+    return none;
+  };
+  const end =
+    bytes[start] === openObject ? membersEnd(bytes, start, note) : valueEnd(bytes, start, JSON_DEPTH_MAX);
+  const member = (name: string): Uint8Array | null => {
+    const at = starts.get(name);
+    return at === undefined ? null : bytes.subarray(at, valueEnd(bytes, at, JSON_DEPTH_MAX));
+  };
+  return end === none ? fault : { starts, end, member };
 }
 
-/** The position after the quotation mark that ends the string at `start`. */
-function quotedEnd(text: string, start: number): number {
-  let at = text.indexOf('"', start + 1);
-  while (isEscaped(text, at)) at = text.indexOf('"', at + 1);
-  return at + 1;
+/** The end of the object at `start`. `take` gets each member's name and the start of its value, and returns the value's end. */
+export function membersEnd(
+  bytes: Uint8Array,
+  start: number,
+  take: (name: string, at: number) => number,
+): number {
+  return partsEnd(bytes, start, closeObject, (at) => {
+    const value = valueOfMember(bytes, at);
+    return value === none ? none : take(JSON.parse(textOf(bytes, at, stringEnd(bytes, at))), value);
+  });
 }
 
-function isEscaped(text: string, at: number): boolean {
-  let before = at - 1;
-  while (text.charCodeAt(before) === backslash) before -= 1;
-  return (at - before) % 2 === 0;
-}
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Where the next element or member begins, or the container ends. */
-function next(text: string, end: number): number {
-  const at = skipBlanks(text, end);
-  return text.charCodeAt(at) === comma ? skipBlanks(text, at + 1) : at;
-}
-
-function skipBlanks(text: string, start: number): number {
-  let at = start;
-  while (isBlank(text.charCodeAt(at))) at += 1;
-  return at;
-}
-
-function isEndOfScalar(sign: number): boolean {
-  return isBlank(sign) || sign === comma || sign === closeArray || sign === closeObject || sign === colon;
-}
+export const textOf = (bytes: Uint8Array, start: number, end: number): string =>
+  decoder.decode(bytes.subarray(start, end));
 
 /** The headers of a record in JSON: texts by name. */
 export type HeadersInput = Readonly<Record<string, string>>;

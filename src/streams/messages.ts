@@ -2,18 +2,17 @@ import { decodeText, parseJson, readBody } from "../http/body.ts";
 import {
   blanksEnd,
   closeArray,
-  elementsOf,
+  JSON_DEPTH_MAX,
   none,
   openArray,
   partsEnd,
-  rootStart,
-  valueAt,
+  unscannable,
   valueEnd,
 } from "../http/json-scanner.ts";
 import { isMediaType, parseMediaType } from "../http/media-type.ts";
 import { Problem } from "../http/problem.ts";
 import { JSON_BODY_BYTES_MAX } from "../http/records-in/append-body.ts";
-import { bytesRecord, JSON_DEPTH_MAX, jsonRecord, sourceAt } from "../http/records-in/record-input.ts";
+import { bytesRecord, invalidRecord } from "../http/records-in/record-input.ts";
 import { invalidRequest } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
@@ -38,32 +37,23 @@ export function toRecords(body: Uint8Array, contentType: string | null): readonl
   if (body.length === 0) return [];
   if (contentType !== JSON_TYPE) return [bytesRecord(body)];
   const text = decodeText(body);
-  const common = valuesIn(body);
-  if (common !== null) return common;
-  const value = parseJson(text);
-  if (Array.isArray(value) && value.length > MESSAGES_MAX) {
-    const detail = `A body has at most ${MESSAGES_MAX} messages.`;
-    throw new Problem("too-large", detail, { members: { records_max: MESSAGES_MAX } });
-  }
-  const start = rootStart(text);
-  const messages = Array.isArray(value) ? elementsOf(text, start) : [valueAt(text, start)];
-  return messages.map((extent, at) => jsonRecord(sourceAt(text, extent), [], at));
-}
-
-/**
- * The JSON values of a body, without a copy. Null if the body needs the parser: it is invalid, or unusual, such as an empty
- * array.
- */
-function valuesIn(body: Uint8Array): readonly LogRecord[] | null {
+  const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
   const records: LogRecord[] = [];
   const take = (at: number): number => {
     const end = records.length < MESSAGES_MAX ? valueEnd(body, at, JSON_DEPTH_MAX) : none;
     if (end !== none) records.push({ format: "json", headers: [], value: body.subarray(at, end) });
     return end;
   };
-  const start = blanksEnd(body, 0);
+  const start = blanksEnd(body, hasByteOrderMark ? 3 : 0);
   const end = body[start] === openArray ? partsEnd(body, start, closeArray, take) : take(start);
-  return end !== none && blanksEnd(body, end) === body.length && records.length > 0 ? records : null;
+  if (end !== none && blanksEnd(body, end) === body.length) return records;
+  // The parser says best what is wrong with the syntax.
+  const value = parseJson(text);
+  if (Array.isArray(value) && value.length > MESSAGES_MAX) {
+    const detail = `A body has at most ${MESSAGES_MAX} messages.`;
+    throw new Problem("too-large", detail, { members: { records_max: MESSAGES_MAX } });
+  }
+  throw invalidRecord(records.length, unscannable);
 }
 
 /** The batch of some records; null for none. Throws the problem `too-large`. */

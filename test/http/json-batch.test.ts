@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { none, valueEnd } from "../../src/http/json-scanner.ts";
 import { Problem } from "../../src/http/problem.ts";
 import { readBatch } from "../../src/http/records-in/append-body.ts";
 import { takeLines } from "../../src/http/records-in/json-batch.ts";
@@ -95,6 +96,47 @@ test("records that are taken as they lie are those that are parsed, with the sam
     }),
     { numRuns: Number(process.env.RUNS ?? 2_000) },
   );
+});
+
+test("the scanner accepts the escapes of exactly the well-formed strings", () => {
+  const parts = ["\\ud800", "\\uDBFF", "\\udc00", "\\uDFFF", "\\ud7ff", "\\uE000", "\\\\", "\\n", "udc00"];
+  fc.assert(
+    fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 4 }), (chosen) => {
+      const text = `"${chosen.join("")}"`;
+      const isWellFormed = (JSON.parse(text) as string).isWellFormed();
+      expect(valueEnd(new TextEncoder().encode(text), 0, 0)).toBe(isWellFormed ? text.length : none);
+    }),
+    { numRuns: 2_000 },
+  );
+});
+
+test("the scanner accepts what the parser accepts", () => {
+  const isJson = (text: string): boolean => {
+    try {
+      return JSON.parse(text) !== undefined;
+    } catch {
+      return false;
+    }
+  };
+  fc.assert(
+    fc.property(value, (text) => {
+      fc.pre(!text.includes("\\ud800"));
+      const bytes = new TextEncoder().encode(text);
+      expect(valueEnd(bytes, 0, 200) === bytes.length).toBe(isJson(text));
+    }),
+    { numRuns: 2_000 },
+  );
+});
+
+test.each([
+  ["a number", "1"],
+  ["none", "[]"],
+  ["one", '[{"json":1}]'],
+  ["too many", `[${"{},".repeat(1_000)}{}]`],
+])("records that a later member would replace are refused: %s", async (_, first) => {
+  expect(await outcome(json, `{"records":${first},"records":[{"json":2}]}`)).toMatchObject({
+    message: expect.stringContaining("twice"),
+  });
 });
 
 test("common records are taken as they lie", () => {

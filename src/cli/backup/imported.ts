@@ -1,10 +1,10 @@
 import * as z from "zod";
-import { type HeadersInput, isHeaders, memberOf, rootStart } from "../../http/json-scanner.ts";
+import { type HeadersInput, isHeaders } from "../../http/json-scanner.ts";
 import { isProducerId } from "../../http/producer-id.ts";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { type LogRecord, recordBytes } from "../../log/records.ts";
 import { Failure } from "../failure.ts";
-import { type ImportFormat, type Line, parsedRecord } from "../files/records.ts";
+import { type ImportFormat, type Line, memberText, parsedRecord } from "../files/records.ts";
 
 const natural = z.int().min(0);
 const wellFormed = z.string().refine((text) => text.isWellFormed(), "must be well-formed Unicode");
@@ -62,7 +62,7 @@ export function importedFrom(line: Line, format: ImportFormat): Imported {
 
 function fromRecord(line: Line): Imported {
   const { data, base64, headers, ...past } = checked(line, recordLine);
-  const json = textOf(line, "json");
+  const json = memberText(line, "json");
   const pairs = Object.entries(headers);
   const values: readonly LogRecord[] = [
     ...(data === undefined ? [] : [recordOf("text", pairs, data)]),
@@ -97,20 +97,13 @@ function fromKafka(line: Line): Imported {
   const record =
     typeof value === "string"
       ? recordOf("text", pairs, value)
-      : recordOf("json", pairs, textOf(line, message.value === undefined ? "payload" : "value") ?? "");
+      : recordOf("json", pairs, memberText(line, message.value === undefined ? "payload" : "value") ?? "");
   return { timestamp, record };
 }
 
 /** kcat lists names and values in turn. */
 function inTurn(texts: readonly (string | null)[]): readonly (readonly [string, string | null])[] {
   return texts.flatMap((name, at) => (at % 2 === 0 ? [[name ?? "", texts[at + 1] ?? null] as const] : []));
-}
-
-/** A field as it is written. A number may have more digits than JavaScript can keep. */
-function textOf({ bytes }: Line, name: string): string | null {
-  const text = String(bytes);
-  const member = memberOf(text, rootStart(text), name);
-  return member && text.slice(member.start, member.end);
 }
 
 function recordOf(

@@ -1,5 +1,13 @@
 import { isUtf8 } from "node:buffer";
-import { hasLoneSurrogate, memberOf, repeatedIn, rootStart } from "../../http/json-scanner.ts";
+import {
+  blanksEnd,
+  JSON_DEPTH_MAX,
+  none,
+  type ScannedObject,
+  scanRecord,
+  unscannable,
+  valueEnd,
+} from "../../http/json-scanner.ts";
 import { RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { Failure } from "../failure.ts";
 
@@ -78,18 +86,17 @@ function jsonRecord(line: Line): Outgoing {
 /** A copy of a record that `read --json` wrote. It gets a new place and a new time. */
 function sameRecord(line: Line): Outgoing {
   const { data, base64, headers } = Object(parsedRecord(line, asLines)) as Readonly<Record<string, unknown>>;
-  const text = String(line.bytes);
-  const json = memberOf(text, rootStart(text), "json") !== null;
-  if (Number(json) + Number(data !== undefined) + Number(base64 !== undefined) !== 1)
+  const json = memberText(line, "json");
+  if (Number(json !== null) + Number(data !== undefined) + Number(base64 !== undefined) !== 1)
     throw new Failure(
       `Line ${line.number} is not a record: it needs one of json, data and base64, as \`timberline read --json\` writes them. For JSON values of your own use --format json.`,
     );
   if (typeof (data ?? base64 ?? "") !== "string")
     throw new Failure(`Line ${line.number} is not a record: data and base64 are texts.`);
   const rest = JSON.stringify({ data, base64, headers });
-  if (!json) return { text: rest, bytes: line.bytes.length };
+  if (json === null) return { text: rest, bytes: line.bytes.length };
   return {
-    text: `{"json":${jsonIn(text)}${rest === "{}" ? "" : ","}${rest.slice(1)}`,
+    text: `{"json":${json}${rest === "{}" ? "" : ","}${rest.slice(1)}`,
     bytes: line.bytes.length,
   };
 }
@@ -97,33 +104,42 @@ function sameRecord(line: Line): Outgoing {
 /** The JSON value of a line. Throws `Failure`, which ends with `advice`. */
 function parsed({ bytes, number }: Line, advice: string): unknown {
   if (!isUtf8(bytes)) throw new Failure(`Line ${number} is not UTF-8, as JSON must be.${advice}`);
-  const text = String(bytes);
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(String(bytes));
   } catch (error) {
     throw new Failure(`Line ${number} is not JSON: ${(error as Error).message}.${advice}`);
   }
-  if (hasLoneSurrogate(text))
-    throw new Failure(`Line ${number} has a string that is not well-formed Unicode.${advice}`);
+  // A record is one level around its value.
+  if (valueEnd(bytes, blanksEnd(bytes, 0), JSON_DEPTH_MAX + 1) === none)
+    throw new Failure(`Line ${number} ${unscannable}.${advice}`);
   return value;
 }
 
 /** The JSON value of a line that is a record. Throws `Failure`, also for a repeated name, because one value would be lost. */
 export function parsedRecord(line: Line, advice = ""): unknown {
   const value = parsed(line, advice);
-  const text = String(line.bytes);
-  const repeated = repeatedIn(text, rootStart(text));
-  if (repeated === null) return value;
-  throw new Failure(
-    `Line ${line.number} has ${JSON.stringify(repeated)} twice, and a record keeps a name only once.`,
-  );
+  scanned(line);
+  return value;
 }
 
-/** The text of `json` in a record. */
-function jsonIn(line: string): string {
-  const json = memberOf(line, rootStart(line), "json");
-  return json === null ? "" : line.slice(json.start, json.end);
+/** A member of a record as it is written, because a parsed number may lose digits. Null: there is no such member. */
+export function memberText(line: Line, name: string): string | null {
+  const value = scanned(line).member(name);
+  return value && Buffer.from(value).toString();
+}
+
+/** The value of `json` in a record that the server has sent. */
+function jsonIn(line: string): Uint8Array | string {
+  const record = scanRecord(Buffer.from(line));
+  if (typeof record === "string") throw new Failure(`A record ${record}.`);
+  return record.member("json") ?? "";
+}
+
+function scanned({ bytes, number }: Line): ScannedObject {
+  const record = scanRecord(bytes);
+  if (typeof record === "string") throw new Failure(`Line ${number} ${record}.`);
+  return record;
 }
 
 export function isBlank({ bytes }: Line): boolean {

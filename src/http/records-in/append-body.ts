@@ -2,7 +2,6 @@ import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../log/
 import { BatchWriter, encodeRecords, type LogRecord, recordBytes } from "../../log/records.ts";
 import type { Batch } from "../../log/types.ts";
 import { decodeText, isUtf8, parseJson, readBody } from "../body.ts";
-import { rootStart } from "../json-scanner.ts";
 import { mediaTypes, parseMediaType } from "../media-type.ts";
 import { Problem } from "../problem.ts";
 import { invalidBody } from "../validation.ts";
@@ -11,9 +10,9 @@ import { liftRecords, type SentBatch, takeLines } from "./json-batch.ts";
 import {
   batchSources,
   bytesRecord,
+  lineSource,
   type RecordInput,
   recordInput,
-  recordSource,
   type Source,
   toRecord,
 } from "./record-input.ts";
@@ -68,10 +67,7 @@ function onlyRecords(bytes: Uint8Array): SentBatch | null {
  * The records that JSON gives, as one batch; `sources` are the texts of their `json`. Throws `invalid-body` and
  * `too-large`.
  */
-export function toBatch(
-  inputs: readonly RecordInput[],
-  sources: readonly (Source | null)[],
-): readonly LogRecord[] {
+export function toBatch(inputs: readonly RecordInput[], sources: readonly Source[]): readonly LogRecord[] {
   return withinLimits(inputs.map((input, at) => toRecord(input, sources[at] ?? null, at)));
 }
 
@@ -128,7 +124,7 @@ function ndjsonBatch(text: string): readonly LogRecord[] {
       parseJson(line, `Line ${number}, record ${at},`, { record: at, line: number }),
     );
     if (!parsed.success) throw invalidLine(parsed.error, number, at);
-    return toRecord(parsed.data, recordSource(line, rootStart(line), at), at);
+    return toRecord(parsed.data, lineSource(line, at), at);
   });
   return withinLimits(records);
 }

@@ -7,6 +7,7 @@ import {
   closeObject,
   comma,
   isHeaders,
+  JSON_DEPTH_MAX,
   none,
   openArray,
   openObject,
@@ -14,11 +15,11 @@ import {
   plainEnd,
   quote,
   stringEnd,
+  textOf,
   valueEnd,
   valueOfMember,
 } from "../json-scanner.ts";
 import { mediaTypes } from "../media-type.ts";
-import { JSON_DEPTH_MAX } from "./record-input.ts";
 
 /**
  * Takes records from JSON in valid UTF-8 into a batch without parsing them. Only the common forms are known here. For all
@@ -30,7 +31,6 @@ import { JSON_DEPTH_MAX } from "./record-input.ts";
 export type SentBatch = Pick<AppendCommand, "count" | "records" | "contentType">;
 
 const utf8 = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 const nameOf = (text: string): Uint8Array => utf8.encode(JSON.stringify(text));
 const names = {
@@ -194,6 +194,3 @@ function isAt(bytes: Uint8Array, start: number, part: Uint8Array): boolean {
   for (let i = 0; i < part.length; i += 1) if (bytes[start + i] !== part[i]) return false;
   return true;
 }
-
-const textOf = (bytes: Uint8Array, start: number, end: number): string =>
-  decoder.decode(bytes.subarray(start, end));

@@ -1,23 +1,22 @@
 import { decodeBase64 } from "hono/utils/encode";
-import { HEADERS_MAX } from "../../log/limits.ts";
+import { BATCH_RECORDS_MAX, HEADERS_MAX } from "../../log/limits.ts";
 import type { LogRecord } from "../../log/records.ts";
 import { isUtf8 } from "../body.ts";
 import {
-  type Extent,
-  elementsOf,
+  blanksEnd,
+  closeArray,
   type HeadersInput,
-  hasLoneSurrogate,
   isHeaders,
-  memberOf,
-  namesOf,
-  repeatedIn,
-  rootStart,
+  JSON_DEPTH_MAX,
+  membersEnd,
+  none,
+  openArray,
+  partsEnd,
+  scanRecord,
+  valueEnd,
 } from "../json-scanner.ts";
 import { Problem } from "../problem.ts";
 import * as z from "../zod.ts";
-
-/** How deep a JSON value may be nested. */
-export const JSON_DEPTH_MAX = 128;
 
 const utf8 = new TextEncoder();
 const base64Pattern = /^[A-Za-z0-9+/]*={0,2}$/;
@@ -48,16 +47,13 @@ export const recordInput = z
 
 export type RecordInput = z.infer<typeof recordInput>;
 
-/**
- * A record, as it is stored. `source` is the text of `json`, if it has one. `at` is its position in the batch, for the
- * problem `invalid-body`.
- */
-export function toRecord(input: RecordInput, source: Source | null, at: number): LogRecord {
+/** A record as it is stored. `at` is its position in the batch. Throws the problem `invalid-body`. */
+export function toRecord(input: RecordInput, source: Source, at: number): LogRecord {
   const { data, base64 } = input;
   const forms = Number(data !== undefined) + Number(source !== null) + Number(base64 !== undefined);
   if (forms > 1) throw notOneForm(at);
   const headers = input.headers === undefined ? [] : Object.entries(input.headers);
-  if (source !== null) return jsonRecord(source, headers, at);
+  if (source !== null) return { format: "json", headers, value: source };
   if (data !== undefined) return { format: "text", headers, value: utf8.encode(data) };
   if (base64 !== undefined) return { format: "binary", headers, value: bytesOf(base64, at) };
   throw notOneForm(at);
@@ -68,42 +64,36 @@ export function bytesRecord(value: Uint8Array): LogRecord {
   return { format: isUtf8(value) ? "text" : "binary", headers: [], value };
 }
 
-/** A record with a JSON value, as the text that was sent. Throws the problem `invalid-body`. */
-export function jsonRecord({ text, depth }: Source, headers: LogRecord["headers"], at: number): LogRecord {
-  if (depth > JSON_DEPTH_MAX) throw invalidRecord(at, `is nested deeper than ${JSON_DEPTH_MAX}`);
-  if (hasLoneSurrogate(text)) throw invalidRecord(at, "has a string that is not well-formed");
-  return { format: "json", headers, value: utf8.encode(text) };
+/** The value of `json` in a record, as it was sent. Null: the record has none. */
+export type Source = Uint8Array | null;
+
+/** The source of the record in a line of valid JSON. `at` is its position in the batch. Throws the problem `invalid-body`. */
+export function lineSource(line: string, at: number): Source {
+  const record = scanRecord(utf8.encode(line));
+  if (typeof record === "string") throw invalidRecord(at, record);
+  return record.member("json");
 }
 
-/** The text of a JSON value, and how deep it is nested. */
-export interface Source {
-  readonly text: string;
-  readonly depth: number;
-}
-
-export function sourceAt(text: string, { start, end, depth }: Extent): Source {
-  return { text: text.slice(start, end), depth };
-}
-
-/**
- * The text of `json` in the record at `start`; null: it has none. Throws `invalid-body` for a name that is there twice, because
- * one of its values would be lost. `at` is as above.
- */
-export function recordSource(text: string, start: number, at: number): Source | null {
-  const repeated = repeatedIn(text, start);
-  if (repeated !== null) throw invalidRecord(at, `has ${JSON.stringify(repeated)} twice`);
-  const json = memberOf(text, start, "json");
-  return json && sourceAt(text, json);
-}
-
-/** The texts of `json` in the records of a batch, `{"records":[…]}`, or of a message that has them. Throws as above. */
-export function batchSources(text: string): readonly (Source | null)[] {
-  const root = rootStart(text);
-  if (namesOf(text, root).filter((name) => name === "records").length > 1)
-    throw new Problem("invalid-body", 'The body has "records" twice.');
-  const records = memberOf(text, root, "records");
-  if (records === null) return [];
-  return elementsOf(text, records.start).map(({ start }, at) => recordSource(text, start, at));
+/** The sources of the records in `{"records":[…]}`, which its schema has accepted. Throws the problem `invalid-body`. */
+export function batchSources(text: string): readonly Source[] {
+  const bytes = utf8.encode(text);
+  const sources: Source[] = [];
+  const recordEnd = (start: number): number => {
+    if (sources.length === BATCH_RECORDS_MAX) return none;
+    const record = scanRecord(bytes, start);
+    if (typeof record === "string") throw invalidRecord(sources.length, record);
+    sources.push(record.member("json"));
+    return record.end;
+  };
+  let lists = 0;
+  const end = membersEnd(bytes, blanksEnd(bytes, 0), (name, at) => {
+    if (name !== "records") return valueEnd(bytes, at, JSON_DEPTH_MAX);
+    lists += 1;
+    return lists === 1 && bytes[at] === openArray ? partsEnd(bytes, at, closeArray, recordEnd) : none;
+  });
+  // The schema has seen the last value of each name. So only an earlier value can stop the scanner.
+  if (end === none) throw new Problem("invalid-body", 'The body has "records", or another name, twice.');
+  return sources;
 }
 
 function notOneForm(at: number): Problem {
@@ -111,7 +101,7 @@ function notOneForm(at: number): Problem {
 }
 
 /** A problem for a record that does not have the documented shape. */
-function invalidRecord(at: number, what: string): Problem {
+export function invalidRecord(at: number, what: string): Problem {
   return new Problem("invalid-body", `Record ${at} ${what}.`, { members: { record: at } });
 }
 
