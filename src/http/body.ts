@@ -8,14 +8,14 @@ import { Problem } from "./problem.ts";
 /** How long a body may take to arrive, ms. */
 export const BODY_TIMEOUT_MS = 30_000;
 
-/** To read a chunk costs as much as this many bytes, however small it is. */
+/** The least that one chunk counts for, bytes. A smaller chunk takes as much time to read. */
 const chunkBytesMin = 1_024;
 
 /** How many small chunks a body may have: enough for a batch that is written line by line. */
 const smallChunksMax = 4_096;
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** Without a byte-order mark, which a reader of JSON may ignore (RFC 8259 §8.1). */
+/** This decoder drops a byte-order mark, as a reader of JSON may (RFC 8259 §8.1). */
 const jsonUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 
 /**
@@ -51,7 +51,7 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
 }
 
 /**
- * Gives the chunks of a body to `take`, each with the bytes so far. Throws the problems `too-large` and `invalid-body`; then the
+ * Gives the chunks of a body to `take`, each with the length so far. Throws the problems `too-large` and `invalid-body`. Then the
  * rest stays unread.
  */
 async function readChunks(
@@ -109,14 +109,14 @@ export function isUtf8(bytes: Uint8Array): boolean {
 }
 
 /**
- * The signs `[`, `{`, `:` and `,` outside of strings in a text of JSON, at most. Each adds a value or a name, which takes up to a
- * hundred times the memory of its text. A batch within its limits has fewer.
+ * The most signs `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value or a name, which takes
+ * up to a hundred times the memory of its text. A batch within its limits has fewer signs.
  */
 const signsMax = BATCH_BYTES_MAX;
 
 /**
- * The JSON value in a body, or in a part of it, which problems call `called`. Throws the problem `invalid-body`, also for more
- * values than there is memory for.
+ * Parses a body, or a part of it. `called` is its name in a problem. Throws the problem `invalid-body`, also if the values
+ * would not fit into memory.
  */
 export function parseJson(
   text: string,
@@ -167,8 +167,8 @@ export async function within<T>(timeoutMs: number, promise: Promise<T>, late: ()
   }
 }
 
-/** The most that is read of a body that the answer does not need, bytes. */
-const bytesMax = 16_777_216;
+/** How much of an unwanted body is read and dropped, bytes. */
+const unwantedBytesMax = 16_777_216;
 
 /**
  * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
@@ -180,20 +180,17 @@ export const finishBody: MiddlewareHandler = async (c, next) => {
   const length = c.req.header("Content-Length");
   if (length !== undefined && !raw.bodyUsed) payers.get(raw)?.payForBody(-Number(length));
   // A body of known length is read as a whole, or not at all.
-  if (length !== undefined && (raw.bodyUsed || Number(length) > bytesMax)) return;
+  if (length !== undefined && (raw.bodyUsed || Number(length) > unwantedBytesMax)) return;
   const { body } = raw;
   if (body === null || body.locked) return;
   const late = (): Error => new Error("the body did not arrive in time");
-  // If the client is gone, it does not matter what the answer is.
+  // A failure means that the client is gone, so the answer does not matter.
   await within(
     BODY_TIMEOUT_MS,
-    readChunks(raw, bytesMax, () => {}).catch(() => body.cancel()),
+    readChunks(raw, unwantedBytesMax, () => {}).catch(() => body.cancel()),
     late,
   ).catch(() => undefined);
 };
-
-/** A chunk costs as much time as this many bytes, however small it is. */
-const answerChunkBytesMin = 512;
 
 /** The text of an answer. Null if it has more than `bytesMax`, or too many chunks; the rest is not read. */
 export async function boundedText({ body }: Response, bytesMax: number): Promise<string | null> {
@@ -202,7 +199,7 @@ export async function boundedText({ body }: Response, bytesMax: number): Promise
   let text = "";
   let bytes = 0;
   for await (const chunk of body) {
-    bytes += Math.max(chunk.length, answerChunkBytesMin);
+    bytes += Math.max(chunk.length, chunkBytesMin);
     if (bytes > bytesMax) return null;
     text += decoder.decode(chunk, { stream: true });
   }

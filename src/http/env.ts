@@ -5,7 +5,7 @@ import { type AdmittingVars, asksForToken } from "./auth/asks-for-token.ts";
 /** The bindings of the Worker; see wrangler.toml, which also has the defaults of the variables. */
 export interface Env extends AdmittingVars {
   readonly NODES: DurableObjectNamespace;
-  /** The objects that deliver for subscriptions, one a cluster. */
+  /** The objects that deliver for subscriptions, one for each cluster. */
   readonly DELIVERERS: DurableObjectNamespace;
   /** Regions (location hints) of the cluster `main`, separated by commas: node k lives in the k-th. */
   readonly REGIONS?: string;
@@ -28,11 +28,10 @@ export interface Env extends AdmittingVars {
   readonly LOG_REQUESTS?: string;
   /** "on" only if the local start script sets it: then, without a secret, every request is allowed. */
   readonly LOCAL?: string;
-  /** No variable: set for each request if this app is part of another one. */
+  /** The mount is not a variable. It is set for each request if this app is part of another one. */
   readonly mount?: Mount;
 }
 
-/** Whether this is a local cluster. */
 export function isLocal(env: Env): boolean {
   return env.LOCAL === "on";
 }
@@ -57,7 +56,7 @@ export interface Caller {
 export interface AppEnv {
   Bindings: Env;
   Variables: {
-    /** Of a request that is written to the log. */
+    /** The trace of a request that is written to the Worker's log. */
     traceparent?: string;
     /** The prefix of the caller's token, once that is checked. */
     tenant?: string;
@@ -77,11 +76,11 @@ export interface Permissions {
    * clusters. No action includes another.
    */
   readonly actions: readonly ("read" | "append" | "admin")[];
-  /** Only for logs whose names begin with this; `""`: for all. */
+  /** The permissions are for logs whose names begin with this prefix; `""`: for all logs. */
   readonly prefix: string;
-  /** The cluster that they are for; `main` without it, null: all. */
+  /** The cluster that the permissions are for; `main` by default, null: all clusters. */
   readonly cluster?: string | null;
-  /** When they end, ms since the epoch; without it, or null: never. Sessions and event streams end then. */
+  /** When the permissions end, ms since the epoch; by default, or null: never. Sessions and event streams end then. */
   readonly expiresAt?: number | null;
   /** What all logs with this prefix may use together, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */
   readonly limits?: Partial<Limits>;
@@ -89,9 +88,9 @@ export interface Permissions {
 
 /** How this app is part of another one. */
 interface Mount {
-  /** The path that leads to it: `/log`; `""` for the root. */
+  /** The path that leads to this app: `/log`; `""` for the root. */
   readonly prefix: string;
-  /** The rest of the request's path; without it all of it. */
+  /** The rest of the request's path; by default the whole path. */
   readonly path?: string;
   /** Replaces the tokens. Null: the caller is not known. */
   readonly authorize?: (request: Request) => Promise<Permissions | null>;

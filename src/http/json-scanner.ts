@@ -73,7 +73,7 @@ export function plainEnd(bytes: Uint8Array, start: number, end = bytes.length): 
   return at;
 }
 
-/** The end of an escape, or of the two escapes of a surrogate pair. It builds no string, because a text may be full of escapes. */
+/** The end of an escape, or of the two escapes of a surrogate pair. It builds no string: a text may be full of escapes. */
 function escapeEnd(bytes: Uint8Array, at: number): number {
   if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
   const unit = codeUnitAt(bytes, at);

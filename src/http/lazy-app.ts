@@ -14,7 +14,7 @@ export class Routes {
   readonly descriptions: Description[] = [];
   readonly #handlers = new Map<string, Handler<AppEnv>>();
 
-  /** `path` as in the document: `/v1/logs/{log}`. */
+  /** `path` is written as in the document: `/v1/logs/{log}`. */
   on(method: string, path: string, handler: Handler<AppEnv>): void {
     this.#handlers.set(`${method} ${path}`, handler);
   }
@@ -26,7 +26,7 @@ export class Routes {
   }
 }
 
-/** Adds the routes of a module, which it imports only now. */
+/** Imports a module, and adds its routes. */
 export type Load = (routes: Routes) => Promise<void>;
 
 /**
@@ -69,8 +69,8 @@ async function routesOf(load: Load): Promise<Routes> {
 }
 
 /**
- * Hono's fast router refuses all routes if it can't take one of them, and streams are such: their names have slashes. So it
- * has the other routes alone.
+ * Two routers in one. Hono's fast router can't take the routes of streams, whose names have slashes, and would then refuse
+ * all routes. So it gets only the other routes.
  */
 export class FaceRouter<T> implements Router<T> {
   readonly name = "FaceRouter";

@@ -13,7 +13,6 @@ export const mediaTypes = {
 
 export type ReadFormat = keyof typeof mediaTypes;
 
-/** A format of a page. */
 export type PageFormat = Exclude<ReadFormat, "events">;
 
 /** A media range of `Accept`. */
@@ -62,7 +61,7 @@ export function prefersEvents(c: Context): boolean {
   return preferred(c) === "events";
 }
 
-/** What the last `Accept` prefers. The next request mostly has the same. */
+/** The format that the last `Accept` prefers. The next request usually has the same header. */
 let last: { readonly accept: string; readonly format: ReadFormat | undefined } | null = null;
 
 function preferred(c: Context): ReadFormat | undefined {
@@ -87,10 +86,10 @@ function best(wishes: readonly Wish[]): ReadFormat | undefined {
   return top > 0 ? rated.find(({ q }) => q === top)?.format : undefined;
 }
 
-/** The weight of a type: that of the most specific range that matches. */
+/** The weight of a type comes from the most specific range that matches. */
 function quality(type: string, wishes: readonly Wish[]): number {
   const [main] = type.split("/");
-  // An endless event stream only if the client asks for exactly that.
+  // An event stream never ends, so a client must ask for it by name.
   const ranges = type === mediaTypes.events ? [type] : [type, `${main}/*`, "*/*"];
   const match = ranges.map((range) => wishes.find((wish) => wish.type.toLowerCase() === range)).find(Boolean);
   return match?.q ?? 0;

@@ -18,7 +18,6 @@ export const problemOutput = z
 
 export type ProblemOutput = z.infer<typeof problemOutput>;
 
-/** The body of a problem. */
 export const problemContent = { "application/problem+json": { schema: problemOutput } };
 
 /** Every route may answer with a problem. */
@@ -29,7 +28,7 @@ export const errorResponses = {
   },
 };
 
-/** The answers with these problems, by their status. */
+/** The document's responses for these problems, by status. */
 export function problemResponses(names: readonly ProblemName[]) {
   const byStatus = Map.groupBy(names, (name) => problemTable[name].status);
   return Object.fromEntries(

@@ -25,7 +25,7 @@ export function naturalParameter(min = 0, max: number = Number.MAX_SAFE_INTEGER)
     .openapi({ type: "integer", minimum: min, maximum: max });
 }
 
-/** Names in a path. The router decodes percent-encoding, so a slash is written %2F. */
+/** The name of a log. The router decodes percent-encoding, so a slash is written %2F. */
 export const logName = z
   .string()
   .max(LOG_NAME_LENGTH_MAX, `must have at most ${LOG_NAME_LENGTH_MAX} characters`)
@@ -35,7 +35,7 @@ export const logName = z
   )
   .openapi({ description: "The log's name; a slash in it is written %2F.", example: "orders" });
 
-/** Whether `logName` takes it. */
+/** Whether `logName` accepts a value. It is faster than the schema. */
 export function isLogName(value: unknown): boolean {
   return typeof value === "string" && value.length <= LOG_NAME_LENGTH_MAX && logNamePattern.test(value);
 }
@@ -56,20 +56,16 @@ export const consumerName = z
   )
   .openapi({ description: "The consumer's name.", example: "billing" });
 
-/** The name of a writer, or of the holder of a lease. */
-const token = z
+/** The name by which a writer fences a log. */
+export const fencingToken = z
   .string()
   .min(1)
   .max(TOKEN_LENGTH_MAX)
   .refine((text) => text.isWellFormed(), "must be well-formed Unicode");
 
-/** A fencing token. */
-export const fencingToken = token;
+export const leaseHolder = fencingToken;
 
-/** The holder of a lease. */
-export const leaseHolder = token;
-
-/** Names that begin with `_` are reserved. */
+/** The name of a cluster. Names that begin with `_` are reserved. */
 export const clusterName = z
   .string()
   .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, "must be 1 to 63 of a-z, 0-9 and -, not beginning with -")
@@ -109,11 +105,11 @@ export const consistencyQuery = {
   }),
 };
 
-/** For operations that a browser's `EventSource` or `WebSocket` opens, which can't send `Authorization`. */
+/** The query parameter for a browser's `EventSource` or `WebSocket`, which can't send `Authorization`. */
 export const accessTokenQuery = {
   [ACCESS_TOKEN]: z.string().optional().openapi({
     description:
-      "Of event streams and WebSockets: the token, if no header can carry it. It must expire within an hour.",
+      "The token of an event stream or a WebSocket, if no header can carry it. It must expire within an hour.",
   }),
 };
 
@@ -143,7 +139,6 @@ export function consumerParams({
   return namesCluster ? clusterConsumerParams : mainConsumerParams;
 }
 
-/** The name of a producer. */
 export const producerId = z
   .string()
   .regex(producerIdPattern, "must be visible ASCII without a comma")
@@ -153,10 +148,13 @@ export const producerId = z
 export const producerHeaders = {
   "producer-id": producerId
     .optional()
-    .openapi({ description: "With `Producer-Epoch` and `Producer-Seq`: it happens exactly once." }),
+    .openapi({
+      description:
+        "The producer's name. With `Producer-Epoch` and `Producer-Seq`, the request happens exactly once.",
+    }),
   "producer-epoch": naturalParameter()
     .optional()
-    .openapi({ description: "A new instance of the producer uses a higher one." }),
+    .openapi({ description: "A new instance of the producer uses a higher epoch." }),
   "producer-seq": naturalParameter()
     .optional()
     .openapi({ description: "Counts the producer's batches from 0 within an epoch." }),

@@ -16,7 +16,7 @@ export interface Payer {
 
 /** A part of the isolate's memory that one body or one answer holds. */
 export interface Place {
-  /** Sets the size of the place, and puts off its expiry. False: the tenant has no room for more, or the place is closed. */
+  /** Sets the size of the place, and postpones its expiry. False: the tenant has no room for more, or the place is closed. */
   hold(bytes: number): boolean;
   close(): void;
 }
@@ -59,7 +59,7 @@ export class UnreadBytes {
     return this.#isDropped;
   }
 
-  /** False: there is no room, and nothing was added. */
+  /** Adds a chunk. False: there is no room, and nothing was added. */
   add(chunk: Uint8Array): boolean {
     if (this.#place?.hold(this.#bytes + chunk.length) === false) return false;
     this.#bytes += chunk.length;
@@ -94,7 +94,7 @@ export function readTooLate(): Error {
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** The body of an answer with these bytes. A tenant pays for them, and holds a place until it has read them. Throws `too-many-requests`. */
+/** The body of an answer with these bytes. A tenant pays, and holds a place until it has read them. Throws `too-many-requests`. */
 export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
   const payer = bytes.length > SMALL_BYTES ? payers.get(request) : undefined;
   if (payer === undefined) return bytes;
@@ -113,8 +113,8 @@ export async function paidBlob(
 }
 
 /**
- * As `paidBody`, for a stream with one chunk for each page. It must have a first page at once, and must not read ahead. Later pages
- * wait for the tenant's share of the time. If one of them gets no place, the answer does what `whenFull` says.
+ * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and must not read ahead.
+ * Later pages wait for the tenant's share of the time. If a later page gets no place, `whenFull` says what happens.
  */
 export async function paidPages(
   request: Request,
@@ -151,7 +151,7 @@ class PaidAnswer {
     });
   }
 
-  /** Pays for a page, and keeps it if there is room. The work of making it is paid in either case. */
+  /** Pays for a page, and keeps it if there is room. The tenant pays in either case, because the work is done. */
   take(page: Uint8Array): boolean {
     this.#payer.payForAnswer(page.length);
     return this.#unread.add(page);

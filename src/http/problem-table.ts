@@ -1,4 +1,14 @@
-/** Refusals by the state of a log, of its producers or of its consumers. */
+/** One kind of problem, as it is documented at its `type`. */
+export interface ProblemKind {
+  readonly status: number;
+  readonly title: string;
+  /** What the problem means, whether the request had an effect, and what to do. */
+  readonly description: string;
+  /** Seconds after which a retry makes sense. */
+  readonly retryAfterS?: number;
+}
+
+/** Problems that come from the state of a log, its producers or its consumers. */
 export const logProblems = {
   "stale-producer-epoch": {
     status: 403,
@@ -21,7 +31,7 @@ export const logProblems = {
     status: 404,
     title: "There is no such consumer",
     description:
-      "The log has no consumer of this name: PUT /v1/logs/{log}/consumers/{name} makes one. Nothing was written.",
+      "The log has no consumer of this name: PUT /v1/logs/{log}/consumers/{name} creates one. Nothing was written.",
   },
   "log-exists": {
     status: 409,
@@ -32,12 +42,12 @@ export const logProblems = {
     status: 409,
     title: "The log is being restored",
     description:
-      "Its records still come from a backup or another file, so it takes no others. It can be read as far as it is. If nobody restores it any more, run the same `timberline restore` or `timberline import` again, or delete the log. Nothing was written.",
+      "Its records still come from a backup or another file, so it takes no appends. The records that have arrived can be read. If the restore has stopped, run the same `timberline restore` or `timberline import` again, or delete the log. Nothing was written.",
   },
   "log-closed": {
     status: 409,
     title: "The log is closed",
-    description: "It was sealed for ever, and ends at `tail`. Nothing was written.",
+    description: "It ends at `tail`, and can't be opened again. Nothing was written.",
   },
   "content-type-mismatch": {
     status: 409,
@@ -66,7 +76,7 @@ export const logProblems = {
     status: 410,
     title: "The records are gone",
     description:
-      "The log begins at `earliest`: records before it were dropped for good, by its retention or a trim.",
+      "The log begins at `earliest`: records before it were removed by its retention or by a trim.",
   },
   "log-gone": {
     status: 410,
@@ -89,19 +99,19 @@ export const logProblems = {
     status: 412,
     title: "The log's tail is not the expected one",
     description:
-      "`expected_seq`, or the tail in `If-Match`, is not the log's next sequence number, which is `tail`. `fencing_token` is the log's, because other writers may append. Nothing was written.",
+      "`expected_seq`, or the tail in `If-Match`, is not the log's next sequence number, which is `tail`. `fencing_token` is the log's token, which shows whether another writer has taken over. Nothing was written.",
   },
   fenced: {
     status: 412,
     title: "The log has another fencing token",
     description:
-      "The log's token is `fencing_token` (null: it has none), not the one in the request. Another writer has taken over, so stop, unless that is you. Nothing was written.",
+      "The log's token is `fencing_token` (null: it has none), not the token in the request. Another writer has taken over. Stop, unless you set that token yourself. Nothing was written.",
   },
   "version-mismatch": {
     status: 412,
     title: "The consumer's version is not the expected one",
     description:
-      "`If-Match` does not name its `version` (0: there is none), or `If-None-Match: *` was sent and there is one. Nothing was written.",
+      "`If-Match` does not name the consumer's `version` (0: there is no such consumer), or `If-None-Match: *` was sent and the consumer exists. Nothing was written.",
   },
   "beyond-tail": {
     status: 416,
@@ -145,7 +155,7 @@ export const clusterProblems = {
     status: 409,
     title: "The cluster exists with other regions",
     description:
-      "`regions` are those that it has. Members are changed with POST /v1/clusters/{cluster}/members, never by bootstrapping again. Nothing was written.",
+      "`regions` lists its regions. Members are changed with POST /v1/clusters/{cluster}/members, never by bootstrapping again. Nothing was written.",
   },
   "members-change-under-way": {
     status: 409,
@@ -157,7 +167,7 @@ export const clusterProblems = {
     status: 409,
     title: "The node has a leader",
     description:
-      "It leads, or has heard a leader within an election timeout: then no quorum is lost, or it is too early to tell. A node that has just started or woken also waits an election timeout before it considers its leader lost. See the cluster's status. If no node leads, ask again after an election timeout. Nothing happened.",
+      "The node leads, or has heard from a leader within an election timeout. So the majority is not lost, or it is too early to tell. A node that has just started or woken also waits an election timeout before it considers its leader lost. See the cluster's status. If no node leads, ask again after an election timeout. Nothing happened.",
   },
   "recovery-members-differ": {
     status: 409,
@@ -187,14 +197,14 @@ export const clusterProblems = {
     status: 503,
     title: "The member did not become the leader",
     description:
-      "It may be out of reach, fail each time, or be too far behind to catch up within an election timeout. The old leader continues to lead, or another node was elected meanwhile. The cluster's status shows the leader and the state of the member. Try again.",
+      "The member may be unreachable, fail each time, or be too far behind to catch up within an election timeout. The old leader continues to lead, or another node was elected meanwhile. The cluster's status shows the leader and the state of the member. Try again.",
     retryAfterS: 1,
   },
   "members-silent": {
     status: 503,
     title: "The remaining voters could not commit anything",
     description:
-      "No majority of them has answered the leader within an election timeout. Remove those that are lost, not those that serve, or add new ones in their place. No member was changed. Try again if they come back.",
+      "No majority of them has answered the leader within an election timeout. Remove the lost members and keep the working ones, or add new members in their place. No member was changed. Try again if they come back.",
     retryAfterS: 1,
   },
   "cluster-incomplete": {
@@ -218,7 +228,7 @@ export const sessionProblems = {
     status: 409,
     title: "The session can't have this tail",
     description:
-      "It has a tail with this number, or the most tails that it may have. End one, or use another number. Nothing happened.",
+      "The session has a tail with this number, or has reached its limit of tails. End one, or use another number. Nothing happened.",
   },
   "upgrade-required": {
     status: 426,
@@ -237,7 +247,7 @@ export const problemTable = {
     status: 400,
     title: "The request is not valid",
     description:
-      "A path segment, query parameter or header is malformed, unknown, or contradicts another one. `errors` says where. Nothing happened.",
+      "A path segment, query parameter or header is malformed, unknown or missing, or contradicts another one. `detail` says which, and `errors` may list each fault. Nothing happened.",
   },
   "invalid-body": {
     status: 400,
@@ -261,7 +271,7 @@ export const problemTable = {
     status: 403,
     title: "Pages of this origin may not use the cluster",
     description:
-      "A local cluster without a secret serves pages of its own machine, under a name like `localhost`, and those of `CORS_ORIGINS`. A site with a login of its own serves its own pages, and those of `CORS_ORIGINS`. `detail` says which origin is missing there. Nothing happened.",
+      "A local cluster without a secret serves pages of its own machine, under a name like `localhost`. A site with its own login serves its own pages. Both also serve the origins in `CORS_ORIGINS`. `detail` says which origin is missing there. Nothing happened.",
   },
   "route-not-found": {
     status: 404,
@@ -271,7 +281,7 @@ export const problemTable = {
   "method-not-allowed": {
     status: 405,
     title: "The route does not take this method",
-    description: "The header `Allow` lists those that it takes.",
+    description: "The header `Allow` lists the methods that it takes.",
   },
   "not-acceptable": {
     status: 406,
@@ -297,7 +307,7 @@ export const problemTable = {
   internal: {
     status: 500,
     title: "The server is at fault",
-    description: "A defect of the server, not of the request. A write may have happened.",
+    description: "This is a defect of the server, not of the request. A write may have happened.",
   },
   misconfigured: {
     status: 500,
@@ -337,26 +347,26 @@ export const problemTable = {
     status: 507,
     title: "The cluster's storage is full",
     description:
-      "The nodes have no room for these records, or for this log. Nothing was written, and another attempt is refused too until there is room: trim or delete logs. Smaller batches may still fit. Reading, trimming and deleting go on, and so do the positions of the consumers that exist. See docs/guides/operating.md.",
+      "The nodes have no room for these records, or for this log. Nothing was written, and further attempts are refused until there is room: trim or delete logs. Smaller batches may still fit. Reads, trims and deletions still work, and existing consumers can still move. See docs/guides/operating.md.",
   },
   "quota-exceeded": {
     status: 403,
     title: "The tenant has reached a limit",
     description:
-      "The token, or an administrator, limits the bytes, the logs or the subscriptions of this tenant. Nothing was written. Trim or delete some, or ask for a higher limit. Reads go on, and so do the consumers that exist. See docs/guides/tenants.md.",
+      "The token, or an administrator, limits the bytes, the logs or the subscriptions of this tenant. Nothing was written. Trim or delete some, or ask for a higher limit. Reads still work, and existing consumers can still move. See docs/guides/tenants.md.",
   },
   "account-limit": {
     status: 503,
     title: "The Cloudflare account has reached a limit",
     description:
-      "`account_limit.name` is `requests`, `duration`, `rows-read` or `rows-written` of the free plan, or `spending`. `account_limit.until` is its end, ms since the epoch; null for `spending`. An append, or another write to one log, did not happen. A request of several steps, such as a restore or a change of a cluster, may have done some of them. If the limit cuts off a write, the problem is `outcome-unknown`, with the same member. See docs/guides/incidents.md.",
+      "`account_limit.name` is `requests`, `duration`, `rows-read` or `rows-written` of the free plan, or `spending`. `account_limit.until` is its end, ms since the epoch; null for `spending`. An append, or another write to one log, did not happen. A request of several steps, such as a restore or a change of a cluster, may have done some of them. If the limit cuts off a write, the problem is `outcome-unknown`, which has `account_limit` too. See docs/guides/incidents.md.",
     retryAfterS: 60,
   },
   "upgrade-under-way": {
     status: 503,
     title: "Some nodes don't know this yet",
     description:
-      "A new version is being deployed, and not all nodes of the cluster run it. Or a node has been silent since the leader began to lead, so that it is not known which version it runs. The cluster's status shows the `format` of each member. Nothing happened. Try again once all run the new version and answer. Replace a node that is lost.",
+      "A new version is being deployed, and not all nodes of the cluster run it. Or a node has not answered the current leader yet, so its version is not known. The cluster's status shows the `format` of each member. Nothing happened. Try again once all run the new version and answer. Replace a node that is lost.",
     retryAfterS: 1,
   },
   "too-many-requests": {
@@ -370,7 +380,7 @@ export const problemTable = {
     status: 409,
     title: "Something newer happened first",
     description:
-      "The request was on its way for unusually long, and meanwhile its log, consumer or subscription was created, deleted or changed. So the request may not have been meant for what is there now. Nothing was written. Look at it, and send the request again if you still want it.",
+      "The request was on its way for unusually long, and meanwhile its log, consumer or subscription was created, deleted or changed. So the request may not have been meant for what is there now. Nothing was written. Check the current state, and send the request again if you still want it.",
   },
   "outcome-unknown": {
     status: 503,
@@ -382,36 +392,6 @@ export const problemTable = {
 
 export type ProblemName = keyof typeof problemTable;
 
-/** Whether `name` is a documented problem. */
 export function isProblemName(name: string): name is ProblemName {
   return Object.hasOwn(problemTable, name);
-}
-
-/** One kind of problem, as it is documented at its `type`. */
-export interface ProblemKind {
-  readonly status:
-    | 400
-    | 401
-    | 403
-    | 404
-    | 405
-    | 406
-    | 408
-    | 409
-    | 410
-    | 412
-    | 413
-    | 415
-    | 416
-    | 422
-    | 426
-    | 429
-    | 500
-    | 503
-    | 507;
-  readonly title: string;
-  /** Its meaning, the effect of the request, and what to do. */
-  readonly description: string;
-  /** Seconds after which a retry makes sense. */
-  readonly retryAfterS?: number;
 }

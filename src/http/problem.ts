@@ -1,8 +1,8 @@
 import type { ProblemOutput } from "./openapi.ts";
 import { type ProblemKind, type ProblemName, problemTable } from "./problem-table.ts";
 
-export interface ProblemOptions {
-  /** Members beside the standard ones (RFC 9457 §3.2). */
+interface ProblemOptions {
+  /** Members besides the standard ones (RFC 9457 §3.2). */
   readonly members?: Readonly<Record<string, unknown>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly cause?: unknown;
@@ -11,7 +11,7 @@ export interface ProblemOptions {
 /** The longest text of a problem, characters: it may repeat what the client sent. */
 const textLengthMax = 4_096;
 
-/** The beginning of a text, if it is too long for a problem. */
+/** Cuts a text that is too long for a problem. */
 export function shortened(text: string): string {
   return text.length <= textLengthMax ? text : `${text.slice(0, textLengthMax)}…`;
 }
@@ -28,18 +28,17 @@ export class Problem extends Error {
   }
 }
 
-/** The problem of a request that failed by our fault. The log says how; the client does not need to know. */
+/** The problem for a defect of the server. The cause goes to the Worker's log, not to the client. */
 export function internalProblem(cause: unknown): Problem {
   console.error(cause);
   return new Problem("internal", "The server is at fault.", { cause });
 }
 
-/** The `type` of a kind of problem, where it is documented, relative to the server. `prefix`: see `prefixOf`. */
+/** The `type` of a problem: the path where it is documented. `prefix` comes from `prefixOf`. */
 export function problemType(kind: ProblemName, prefix = ""): string {
   return `${prefix}/problems/${kind}`;
 }
 
-/** The body of a problem. */
 export function problemBody({ kind, message: detail, options }: Problem, prefix?: string): ProblemOutput {
   const { status, title }: ProblemKind = problemTable[kind];
   return { type: problemType(kind, prefix), title, status, detail, ...options.members };

@@ -22,9 +22,9 @@ interface Checked {
 
 /** One operation: its description for the document, and the checks before its handler runs. */
 export interface Operation extends Omit<RouteConfig, "request">, Checked {
-  /** The action that the token must allow on the cluster and the log in the path, or a check of the operation's own. */
+  /** The action that the token must allow on the cluster and the log in the path, or the operation's own check. */
   readonly allows?: Action | ((c: Context<AppEnv>) => Promise<Grant>);
-  /** Problems of this operation, beside those that any may have. */
+  /** The problems of this operation, besides the problems of any request. */
   readonly problems?: readonly ProblemName[];
   /** The body for the document, if the handler reads it. */
   readonly content?: NonNullable<NonNullable<RouteConfig["request"]>["body"]>;
@@ -36,8 +36,8 @@ export type Input<O extends Operation> = {
 } & { readonly grant: O extends { readonly allows: unknown } ? Grant : undefined };
 
 /**
- * Serves an operation, and puts it into the document. Throws the problems of `authorize`, `invalid-request`, and those
- * of the body, before the handler runs.
+ * Serves an operation, and puts it into the document. Before the handler runs, it may throw `invalid-request` and
+ * the problems of `authorize` and `bodyOf`.
  */
 export function serve<O extends Operation>(
   routes: Routes,
@@ -100,7 +100,6 @@ async function grantOf(c: Context<AppEnv>, { allows }: Operation): Promise<Grant
   return allows && authorize(c, allows, c.req.param("log") ?? "");
 }
 
-/** For operations without query parameters. */
 const noQuery = z.strictObject({});
 
 async function inputOf(c: Context<AppEnv>, operation: Operation): Promise<Record<keyof Checked, unknown>> {
@@ -110,32 +109,19 @@ async function inputOf(c: Context<AppEnv>, operation: Operation): Promise<Record
     params: params && validated(params, "path", c.req.param()),
     query: query && parameters,
     headers: headers && validatedHeaders(c, headers),
-    body: body && (await bodyOf(c, body)),
+    body: body && (await bodyOf(c.req.raw, body)),
   };
-}
-
-async function bodyOf(c: Context<AppEnv>, schema: z.ZodType): Promise<unknown> {
-  if (schema instanceof z.ZodOptional)
-    return (await readJsonBody(c.req.raw, schema.unwrap() as z.ZodType)) ?? undefined;
-  return requireJsonBody(c.req.raw, schema);
 }
 
 const bodyBytesMax = 4_096;
 
-/** As `readJsonBody`, for a request that must have a body. */
-async function requireJsonBody<T>(request: Request, schema: z.ZodType<T>): Promise<T> {
-  const input = await readJsonBody(request, schema);
-  if (input === null) throw new Problem("invalid-body", "The body is empty.");
-  return input;
-}
-
-/**
- * The small JSON body of a request, checked by `schema`; null if there is none. Throws the problems of `readBody`,
- * `invalid-body` and `unsupported-media-type`.
- */
-async function readJsonBody<T>(request: Request, schema: z.ZodType<T>): Promise<T | null> {
+/** The small JSON body of a request. Throws the problems of `readBody`, `invalid-body` and `unsupported-media-type`. */
+async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
   const bytes = await readBody(request, bodyBytesMax);
-  if (bytes.length === 0) return null;
+  if (bytes.length === 0) {
+    if (schema instanceof z.ZodOptional) return undefined;
+    throw new Problem("invalid-body", "The body is empty.");
+  }
   const { essence } = parseMediaType(request.headers.get("Content-Type"));
   if (essence !== "application/json")
     throw new Problem("unsupported-media-type", "The body must be application/json.");

@@ -13,8 +13,8 @@ interface Issue {
 /** The most faults that are listed: a batch may have one in each member. */
 const issuesMax = 20;
 
-/** What schemas make of a part that has nothing. Most requests have such parts. */
-const ofNothing = new WeakMap<z.ZodType, unknown>();
+/** The parsed form of an empty part, by schema. Most requests have no query. */
+const parsedEmpty = new WeakMap<z.ZodType, unknown>();
 
 /** A part of a request, parsed by its schema. Throws the problem `invalid-request`. */
 export function validated<T extends z.ZodType>(
@@ -22,11 +22,11 @@ export function validated<T extends z.ZodType>(
   part: Part,
   value: Readonly<Record<string, unknown>>,
 ): z.output<T> {
-  const kept = isEmpty(value) ? ofNothing.get(schema) : undefined;
+  const kept = isEmpty(value) ? parsedEmpty.get(schema) : undefined;
   if (kept !== undefined) return kept as z.output<T>;
   const parsed = schema.safeParse(value);
   if (!parsed.success) throw invalidRequest(part, parsed.error.issues);
-  if (isEmpty(value)) ofNothing.set(schema, Object.freeze(parsed.data));
+  if (isEmpty(value)) parsedEmpty.set(schema, Object.freeze(parsed.data));
   return parsed.data;
 }
 
@@ -45,7 +45,7 @@ export function validatedHeaders<T extends z.ZodObject>(c: Context, schema: T): 
   return validated(schema, "header", given);
 }
 
-/** The query. Throws the problem `invalid-request` for a parameter that is given twice: they may differ. */
+/** The query. Throws the problem `invalid-request` for a parameter that is given twice: its values may differ. */
 export function queryOf(c: Context): Readonly<Record<string, string | undefined>> {
   if (!c.req.url.includes("?")) return {};
   const entries = Object.entries(c.req.queries());

@@ -3,10 +3,10 @@ import type { z } from "zod";
 import { ZodType } from "zod";
 
 /**
- * Zod, with `.openapi()` for what the API's document says of a schema. Import it as a namespace: so a bundle has only the
+ * Zod, with `.openapi()` for what the API's document says of a schema. Import it as a namespace. Then a bundle has only the
  * parts of Zod that are used, and none of its languages.
  */
 export * from "zod";
 
-// It uses no more of Zod than this class.
+// The extension needs only this class of Zod.
 extendZodWithOpenApi({ ZodType } as unknown as typeof z);

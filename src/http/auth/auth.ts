@@ -43,7 +43,7 @@ export async function authorize(
   return grant;
 }
 
-/** Throws the problem `forbidden` if a grant does not cover it. */
+/** Throws the problem `forbidden` unless the grant allows the action on this log. */
 export function assertAllowed(grant: Grant, action: Action, cluster: string, log: string): void {
   if (!allows(grant, action, cluster, log))
     throw new Problem("forbidden", limitOf(grant, action, cluster, log));
@@ -54,7 +54,7 @@ export function assertMayFork(c: Context<AppEnv>, grant: Grant, source: string):
   assertAllowed(grant, "read", clusterNameIn(c), source);
 }
 
-/** For a place that the caller is not to learn more about. */
+/** The problem `forbidden`, without details that the caller must not learn. */
 export function forbidden(action: Action): Problem {
   return new Problem("forbidden", `The token does not allow "${action}" here.`);
 }
@@ -69,7 +69,6 @@ function limitOf(grant: Grant, action: Action, cluster: string, log: string): st
   return log === "" ? `${only} This needs one for all logs.` : only;
 }
 
-/** Whether a grant covers it. */
 export function allows(grant: Grant, action: Action, cluster: string, log: string): boolean {
   const isCluster = grant.cluster === null || grant.cluster === cluster;
   return isCluster && grant.actions.includes(action) && log.startsWith(grant.prefix);
@@ -134,11 +133,11 @@ async function grantOf(token: string, settings: TokenSettings): Promise<Grant> {
   return { ...parsed.data, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };
 }
 
-/** A URL may be stored where others find it later. */
+/** A token in a URL must expire soon, because others may find the URL later. */
 function assertShortLived({ expiresAt }: Grant): void {
   // Allows for the clock of the issuer: a token is accepted for a while after it expires.
-  const lifeMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
-  if (expiresAt !== null && expiresAt <= Date.now() + lifeMs) return;
-  const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, as a URL is easily kept.`;
+  const validMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
+  if (expiresAt !== null && expiresAt <= Date.now() + validMs) return;
+  const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, because URLs get stored.`;
   throw new Problem("forbidden", detail);
 }

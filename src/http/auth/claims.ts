@@ -5,7 +5,7 @@ import * as z from "../zod.ts";
 const limit = (min: number, description: string) =>
   z.int().min(min).nullable().default(null).openapi({ description });
 
-/** The limits of a tenant, in a token and in the API. An unknown member is refused: a mistyped limit would hold nothing back. */
+/** The limits of a tenant, in a token and in the API. An unknown member is refused, so that a typo is noticed. */
 export const limitsJson = z
   .strictObject({
     appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),
@@ -14,7 +14,7 @@ export const limitsJson = z
     subscriptions: limit(0, "Subscriptions that the tenant's tokens have made."),
   })
   .openapi("Limits", {
-    description: "Null, or left out: no such limit.",
+    description: "A limit that is null or missing does not apply.",
     example: { appends_per_second: 100, bytes: 1_000_000_000, logs: null, subscriptions: null },
   });
 

@@ -3,13 +3,19 @@ import { decodeBase64Url } from "hono/utils/encode";
 import type { AppEnv } from "../env.ts";
 import { invalidRequest } from "../validation.ts";
 
-/** A token, and whether it was in the URL, which is easily stored somewhere. */
+/** A token, and whether it was in the URL. */
 export interface Credential {
   readonly token: string;
   readonly isInQuery: boolean;
 }
 
-/** A sub-protocol that carries a token: this, and the token in base64url (RFC 4648 §5) without padding. */
+/** The parameter that carries a token (RFC 6750 §2.3). */
+export const ACCESS_TOKEN = "access_token";
+
+/** How long a token in a URL may be valid, s. URLs end up in histories and logs. */
+export const QUERY_TOKEN_S = 3_600;
+
+/** The start of a sub-protocol that carries a token. The token follows in base64url (RFC 4648 §5) without padding. */
 const tokenProtocol = "timberline.bearer.";
 
 /** The token in the header `Authorization`; null if there is none. Throws `invalid-request` if one is in the query. */
@@ -18,20 +24,15 @@ export function credentialInHeader(c: Context<AppEnv>): Credential | null {
 }
 
 /**
- * The token of a request that a browser's `EventSource` or `WebSocket` may have made, which can't send the header. For
- * a `WebSocket`, or if `isEvents`, the token may also be in the query; for a `WebSocket` also in a sub-protocol. Null
- * if there is none. Throws `invalid-request` if there are several tokens (RFC 6750 §2), or one in a wrong place.
+ * The token of a request that may come from a browser's `EventSource` or `WebSocket`. These can't send the header, so the
+ * token may be in the query (of a `WebSocket`, or if `isEvents`) or in a sub-protocol. Null: there is no token.
+ * Throws `invalid-request` if there are several tokens (RFC 6750 §2), or one in a wrong place.
  */
 export function credentialOfFollower(c: Context<AppEnv>, isEvents: boolean): Credential | null {
   const isSocket = isUpgrade(c);
   const hidden = isSocket ? [...headerTokens(c), ...protocolTokens(c)] : headerTokens(c);
   const isFollower = c.req.method === "GET" && (isSocket || isEvents);
   return onlyOne(c, hidden, isFollower ? queryTokens(c) : []);
-}
-
-/** The token in a header `Authorization` (RFC 6750 §2.1); null if there is none. */
-function bearerToken(header: string | undefined): string | null {
-  return /^Bearer +([^\s,]+)$/i.exec(header ?? "")?.[1] ?? null;
 }
 
 function onlyOne(c: Context, hidden: readonly string[], shown: readonly string[]): Credential | null {
@@ -49,9 +50,9 @@ function onlyOne(c: Context, hidden: readonly string[], shown: readonly string[]
   throw invalidRequest(shown.length > 0 ? "query" : "header", [issue]);
 }
 
+/** The token in the header `Authorization` (RFC 6750 §2.1), if there is one. */
 function headerTokens(c: Context): readonly string[] {
-  const token = bearerToken(c.req.header("Authorization"));
-  return token === null ? [] : [token];
+  return /^Bearer +([^\s,]+)$/i.exec(c.req.header("Authorization") ?? "")?.slice(1) ?? [];
 }
 
 function protocolTokens(c: Context): readonly string[] {
@@ -70,13 +71,6 @@ function decoded(text: string): string {
   throw invalidRequest("header", [{ path: ["Sec-WebSocket-Protocol"], message }]);
 }
 
-/** The parameter that carries a token (RFC 6750 §2.3). */
-export const ACCESS_TOKEN = "access_token";
-
-/** The longest life of a token in a URL, s, because a URL is easily stored somewhere. */
-export const QUERY_TOKEN_S = 3_600;
-
-/** The tokens in the query of a request. */
 function queryTokens(c: Context): readonly string[] {
   return c.req.queries(ACCESS_TOKEN) ?? [];
 }

@@ -9,9 +9,9 @@ export const keyTimes = {
   fetchMs: 3_000,
   /** Older keys are fetched again. */
   freshMs: 600_000,
-  /** Between two attempts to get newer keys. */
+  /** The pause between two attempts to get newer keys. */
   againMs: 30_000,
-  /** Between two attempts while none is known. */
+  /** The pause between two attempts while no key is known. */
   firstAgainMs: 1_000,
   /** How often a request checks whether another request's attempt has ended. */
   lookMs: 50,
@@ -37,10 +37,12 @@ interface Attempt {
 }
 
 /**
- * The keys of an identity provider, as this isolate knows them. If a key is unknown, all keys are fetched again, at a
- * bounded rate. If that fails, the known keys stay. A request never awaits a fetch that another request has begun,
- * because the platform ends the work of a request with that request. So it checks from time to time whether the fetch
- * is done.
+ * The keys of an identity provider, as this isolate knows them. An unknown key causes a new fetch, at a bounded rate. If the
+ * fetch fails, the known keys stay. A request never awaits the fetch of another request, because the platform ends a
+ * request's work with that request. It polls instead.
+ *
+ * `createRemoteJWKSet` of `jose` is not enough. It refuses all tokens once its keys are old and the provider is down, and it
+ * then fetches for every request. In a Worker, concurrent requests each fetch. And it reads an answer of any size.
  */
 export class ProviderKeys {
   readonly #url: string;
@@ -73,7 +75,7 @@ export class ProviderKeys {
     throw new Problem("unavailable", "The keys of the identity provider (JWKS_URL) could not be fetched.");
   }
 
-  /** Renews the keys, or waits while another request does, for no longer than that may take. */
+  /** Renews the keys, or waits up to `fetchMs` while another request renews them. */
   async #renewed(): Promise<void> {
     await this.#renew();
     while (this.#isUnderWay()) await this.#around.sleep(keyTimes.lookMs);
@@ -112,7 +114,7 @@ export class ProviderKeys {
   #fetched(): Promise<JSONWebKeySet> {
     return inTime(keyTimes.fetchMs, async (signal) => {
       const headers = { Accept: "application/jwk-set+json, application/json" };
-      // The address of a redirection has not been checked.
+      // A redirect is not followed, because its address has not been checked.
       const response = await this.#around.fetch(this.#url, { headers, signal, redirect: "manual" });
       if (response.status !== 200) {
         await response.body?.cancel();
@@ -134,10 +136,10 @@ const surroundings: Surroundings = {
   sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
 };
 
-/** By address. There is only one, unless the configuration changes. */
+/** The keys by address. There is only one address, unless the configuration changes. */
 const all = new Map<string, ProviderKeys>();
 
-/** The keys that are published at an address, as all requests of this isolate know them. */
+/** The keys that are published at an address. All requests of this isolate share them. */
 export function providerKeys(url: string): ProviderKeys {
   const known = all.get(url) ?? new ProviderKeys(url, surroundings);
   all.set(url, known);

@@ -10,6 +10,20 @@ export const CLOCK_TOLERANCE_S = 5;
 /** The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted. */
 const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
 
+/** Which tokens are accepted. */
+export interface TokenSettings {
+  readonly adminTokens: readonly string[];
+  /** Secrets of signed tokens (HS256). */
+  readonly secrets: readonly string[];
+  /** The address of an identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. */
+  readonly keysUrl: string | null;
+  /** The required `iss` and `aud` of signed tokens; null: any. */
+  readonly issuer: string | null;
+  readonly audience: string | null;
+  /** The claim that holds the permissions; null: they are claims of the token itself. */
+  readonly claim: string | null;
+}
+
 /** The claims of a signed token (JWT, RFC 7519). Throws the problems `unauthorized` and `unavailable`. */
 export async function verified(token: string, settings: TokenSettings): Promise<JWTPayload> {
   try {
@@ -50,7 +64,7 @@ async function bySecret(
   throw new errors.JWSSignatureVerificationFailed();
 }
 
-/** The keys of the configured secrets. To import one costs more than to check a signature. */
+/** The keys of the configured secrets. Importing a key costs more than checking a signature. */
 const keys = new Map<string, CryptoKey>();
 
 async function keyOf(secret: string): Promise<CryptoKey> {
@@ -62,7 +76,7 @@ async function keyOf(secret: string): Promise<CryptoKey> {
   return key;
 }
 
-/** Why a token is refused. More exact if its signature is right. */
+/** Why a token is refused. Only a token with a valid signature gets an exact reason. */
 function reasonOf(error: unknown): string {
   if (error instanceof errors.JWTExpired) return "The token has expired.";
   if (error instanceof errors.JWTClaimValidationFailed)
@@ -76,21 +90,7 @@ function reasonOf(error: unknown): string {
   return "The token is not valid.";
 }
 
-/** The accepted tokens, by the variables. */
-export interface TokenSettings {
-  readonly adminTokens: readonly string[];
-  /** Secrets of signed tokens (HS256). */
-  readonly secrets: readonly string[];
-  /** The address of an identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. */
-  readonly keysUrl: string | null;
-  /** The required `iss` and `aud` of signed tokens; null: any. */
-  readonly issuer: string | null;
-  readonly audience: string | null;
-  /** The claim that holds the permissions; null: they are claims of the token itself. */
-  readonly claim: string | null;
-}
-
-/** The settings of the variables. Throws the problem `misconfigured`. */
+/** Reads the settings from the variables. Throws the problem `misconfigured`. */
 export function tokenSettings(env: Env): TokenSettings {
   const issuer = env.JWT_ISSUER || null;
   const audience = env.JWT_AUDIENCE || null;
@@ -102,7 +102,9 @@ export function tokenSettings(env: Env): TokenSettings {
   return {
     adminTokens: [env.ADMIN_TOKEN, env.ADMIN_TOKEN_PREVIOUS].filter(isSet),
     secrets: [env.JWT_SECRET, env.JWT_SECRET_PREVIOUS].filter(isSet),
-    ...{ keysUrl, issuer, audience },
+    keysUrl,
+    issuer,
+    audience,
     claim: env.JWT_CLAIM || null,
   };
 }
@@ -111,7 +113,7 @@ function isSet(value: string | undefined): value is string {
   return value !== undefined && value !== "";
 }
 
-/** An attacker that can change the keys in transit could make any token. */
+/** The address of the keys must be safe: an attacker who can change them in transit could make any token. */
 function checkedUrl(text: string, isOnOwnMachine: boolean): string {
   const url = URL.parse(text);
   const isSafe =

@@ -11,7 +11,7 @@ const MAX_AGE_S = 86_400;
 export interface OpenFace {
   readonly allowHeaders: readonly string[];
   readonly exposeHeaders: readonly string[];
-  /** The origins if `CORS_ORIGINS` is not set; null: none. */
+  /** The allowed origins if `CORS_ORIGINS` is not set; null: none. */
   readonly originsByDefault: Origins | null;
 }
 

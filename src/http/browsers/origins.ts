@@ -12,17 +12,16 @@ export function originsOf({ CORS_ORIGINS: text = "" }: Pick<Env, "CORS_ORIGINS">
   return list === "*" ? list : new Set(list.split(",").map(checked));
 }
 
-/** Whether an origin is one of them. */
 export function includesOrigin(origins: Origins | null, origin: string): boolean {
   return origins === "*" || origins?.has(origin) === true;
 }
 
-/** Whether it is an origin that `CORS_ORIGINS` can have, as a browser sends it. A file has none. */
+/** Whether a text is an origin as a browser sends it. A page from a file has no origin. */
 function isOrigin(text: string): boolean {
   return originIn(text) === text;
 }
 
-/** A browser compares byte by byte, so an entry in another spelling would never match. */
+/** An entry of `CORS_ORIGINS` must be spelled as a browser sends it, because origins are compared byte by byte. */
 function checked(entry: string): string {
   const text = entry.trim();
   if (isOrigin(text)) return text;
@@ -92,10 +91,10 @@ export function withoutForeignCookie(request: Request): Request {
 }
 
 /**
- * For a site's own `authorize`, which may recognize a caller by a cookie. A browser adds that to the requests of any page,
- * so pages of other origins are refused, unless `CORS_ORIGINS` has them. And only `authorize` knows which answer is for
- * whom, so a cache may keep an answer for one caller alone, and must ask each time whether it may use it. Other sites can't
- * show or run what a log has. Throws the problem `origin-refused`.
+ * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of
+ * any page, so pages of other origins are refused, unless they are in `CORS_ORIGINS`. Only `authorize` knows who may see an
+ * answer, so a cache may keep it only for one caller, and must revalidate it each time. Other sites can't show or run the
+ * contents of a log. Throws the problem `origin-refused`.
  */
 export const guardSiteLogin: MiddlewareHandler<AppEnv> = (c, next) =>
   c.env.mount?.authorize === undefined ? next() : guarded(c, next);
@@ -116,7 +115,7 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
   keepApart(c);
 }
 
-/** A log may have whole pages. Where a browser needs no token, such a page runs apart from the site, so that it can't use the API. */
+/** Puts an answer into a sandbox. A log may hold a web page, which must not use the API where a browser needs no token. */
 function keepApart(c: Context): void {
   const { status, headers } = c.res;
   if (status !== 101 && !headers.has("Content-Security-Policy"))

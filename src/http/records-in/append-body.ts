@@ -1,6 +1,5 @@
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { BatchWriter, encodeRecords, type LogRecord, recordBytes } from "../../log/records.ts";
-import type { Batch } from "../../log/types.ts";
 import { decodeText, isUtf8, parseJson, readBody } from "../body.ts";
 import { mediaTypes, parseMediaType } from "../media-type.ts";
 import { Problem } from "../problem.ts";
@@ -17,10 +16,10 @@ import {
   toRecord,
 } from "./record-input.ts";
 
-/** Bytes of a JSON or NDJSON body: room for a full batch with every character escaped. */
+/** The largest JSON or NDJSON body, bytes: room for a full batch with every character escaped. */
 export const JSON_BODY_BYTES_MAX = 8 * 1_048_576;
 
-/** Bytes of a framed body: room for a full batch. */
+/** The largest framed body, bytes: room for a full batch. */
 const FRAMED_BODY_BYTES_MAX = BATCH_BYTES_MAX + 4 * BATCH_RECORDS_MAX;
 
 /** The longest value that a problem repeats, characters. */
@@ -45,7 +44,8 @@ export const batchInput = z
  */
 export async function readBatch(request: Request): Promise<SentBatch> {
   const { essence, charset } = parseMediaType(request.headers.get("Content-Type"));
-  if (essence === mediaTypes.framed) return framed(await readBody(request, FRAMED_BODY_BYTES_MAX));
+  if (essence === mediaTypes.framed)
+    return framedBatch(filled(await readBody(request, FRAMED_BODY_BYTES_MAX)));
   const isNdjson = essence === mediaTypes.ndjson;
   if (!isNdjson && essence !== mediaTypes.json)
     return batchOf([bytesRecord(filled(await readBody(request, RECORD_BYTES_MAX)))]);
@@ -57,16 +57,13 @@ export async function readBatch(request: Request): Promise<SentBatch> {
   return onlyRecords(bytes) ?? batchOf(jsonBatch(text));
 }
 
-/** The records of an object that has nothing else; null: see `liftRecords`. */
+/** The batch in an object whose only member is `records`. Null: the body must be parsed. */
 function onlyRecords(bytes: Uint8Array): SentBatch | null {
   const lifted = liftRecords(bytes);
   return lifted?.rest.replace(/[ \t\r\n]+/g, "") === '{"records":[]}' ? lifted.batch : null;
 }
 
-/**
- * The records that JSON gives, as one batch; `sources` are the texts of their `json`. Throws `invalid-body` and
- * `too-large`.
- */
+/** The records of a parsed batch, within its limits. Throws the problems `invalid-body` and `too-large`. */
 export function toBatch(inputs: readonly RecordInput[], sources: readonly Source[]): readonly LogRecord[] {
   return withinLimits(inputs.map((input, at) => toRecord(input, sources[at] ?? null, at)));
 }
@@ -78,10 +75,6 @@ export function batchOf(records: readonly LogRecord[]): SentBatch {
   return { count: records.length, records: encodeRecords(records), contentType };
 }
 
-function framed(body: Uint8Array): SentBatch {
-  return { ...framedBatch(filled(body)), contentType: null };
-}
-
 function filled(body: Uint8Array): Uint8Array {
   if (body.length === 0) throw new Problem("invalid-body", "The body is empty.");
   return body;
@@ -90,7 +83,8 @@ function filled(body: Uint8Array): Uint8Array {
 function jsonBatch(text: string): readonly LogRecord[] {
   const value = parseJson(text);
   if (!hasRecords(value)) throw noEnvelope(text);
-  assertCount(value);
+  // A huge array is refused before its records are checked.
+  if (Array.isArray(value.records) && value.records.length > BATCH_RECORDS_MAX) throw tooMany();
   const parsed = batchInput.safeParse(value);
   if (!parsed.success) throw invalidBatch(parsed.error);
   return toBatch(parsed.data.records, batchSources(text));
@@ -105,11 +99,6 @@ function noEnvelope(text: string): Problem {
   const value = text.length <= shownValueLengthMax ? text.trim() : "…";
   const detail = `A body of application/json is {"records":[…]}. To append one JSON value send {"records":[{"json":${value}}]}; to append the body as it is, give it another Content-Type, such as text/plain.`;
   return new Problem("invalid-body", detail);
-}
-
-/** Refuses a huge array before its records are checked. */
-function assertCount({ records }: { readonly records: unknown }): void {
-  if (Array.isArray(records) && records.length > BATCH_RECORDS_MAX) throw tooMany();
 }
 
 function ndjsonBatch(text: string): readonly LogRecord[] {
@@ -135,14 +124,9 @@ function* filledLines(text: string): Generator<{ readonly number: number; readon
     const newline = text.indexOf("\n", start);
     const end = newline === -1 ? text.length : newline;
     const line = text.slice(start, end);
-    if (!isBlank(line)) yield { number, text: line };
+    if (!/^[ \t\r]*$/.test(line)) yield { number, text: line };
     start = end + 1;
   }
-}
-
-/** White space as in JSON (RFC 8259 §2). */
-function isBlank(line: string): boolean {
-  return /^[ \t\r]*$/.test(line);
 }
 
 function withinLimits(records: readonly LogRecord[]): readonly LogRecord[] {
@@ -150,17 +134,16 @@ function withinLimits(records: readonly LogRecord[]): readonly LogRecord[] {
   return records;
 }
 
-/** Problems for appends that are JSON, but not of the documented shape. They say how to send what was probably meant. */
-
+/** A hint for a record of the wrong shape. */
 const recordForms =
   'A record is {"json":VALUE}, {"data":"TEXT"} or {"base64":"BYTES"}, and may have "headers": put a value of your own into "json".';
 
-/** They apply to the whole request, so they are not in its body. */
+/** Conditions apply to the whole request, so they belong in the query. */
 const conditions = ["close", "expected_seq", "fencing_token"];
 
 type Issue = z.core.$ZodIssue;
 
-/** For a body of `application/json`. */
+/** The problem for a JSON body of the wrong shape. It says how to send what was probably meant. */
 function invalidBatch({ issues }: z.ZodError): Problem {
   const position = issues[0]?.path[1];
   const problem = invalidBody(issues, typeof position === "number" ? position : undefined);
@@ -168,12 +151,12 @@ function invalidBatch({ issues }: z.ZodError): Problem {
   const condition = moved.find((key) => conditions.includes(key));
   if (condition !== undefined)
     return hinted(problem, `Give "${condition}" in the query: …/records?${condition}=….`);
-  return issues.some((issue) => issue.path.length === 2 && isNoRecord(issue))
+  return issues.some((issue) => issue.path.length === 2 && hasWrongShape(issue))
     ? hinted(problem, recordForms)
     : problem;
 }
 
-/** For a line of NDJSON, the record at a position of the batch. */
+/** The problem for a line of NDJSON. `record` is its position in the batch. */
 function invalidLine({ issues }: z.ZodError, line: number, record: number): Problem {
   const { options } = invalidBody(
     issues.map(({ path, message }) => ({ path: [record, ...path], message })),
@@ -184,12 +167,12 @@ function invalidLine({ issues }: z.ZodError, line: number, record: number): Prob
   );
   const detail = `Line ${line}, record ${record}: ${faults.join("; ")}.`;
   const problem = new Problem("invalid-body", detail, { members: { ...options.members, line } });
-  return issues.some((issue) => issue.path.length === 0 && isNoRecord(issue))
+  return issues.some((issue) => issue.path.length === 0 && hasWrongShape(issue))
     ? hinted(problem, recordForms)
     : problem;
 }
 
-function isNoRecord({ code }: Issue): boolean {
+function hasWrongShape({ code }: Issue): boolean {
   return code === "unrecognized_keys" || code === "invalid_type";
 }
 
@@ -204,10 +187,10 @@ function hinted({ kind, message, options }: Problem, hint: string): Problem {
 const lengthBytes = 4;
 
 /**
- * The batch in a framed body: before each record its length, in 4 bytes, big-endian. As in a body that is one record, each
- * is a text if it is UTF-8. Changes `body`. Throws `invalid-body` and `too-large`.
+ * The batch in a framed body. Each record follows its length, which has 4 bytes, big-endian. A record is a text if it is
+ * UTF-8. Changes `body`. Throws `invalid-body` and `too-large`.
  */
-function framedBatch(body: Uint8Array): Batch {
+function framedBatch(body: Uint8Array): SentBatch {
   const sizes = takeSizes(body);
   assertSizes(sizes);
   const areTexts = isUtf8(body);
@@ -220,7 +203,7 @@ function framedBatch(body: Uint8Array): Batch {
     batch.add(isText ? "text" : "binary", [], body, start, end);
     start = end;
   }
-  return batch.finish();
+  return { ...batch.finish(), contentType: null };
 }
 
 /** The lengths of the records. Leaves zeros in their place, so that one look at the body shows if all records are UTF-8. */
@@ -266,7 +249,6 @@ function recordTooLarge(at: number, bytes: number): Problem {
   });
 }
 
-/** The problem `too-large`. */
 function tooMany(): Problem {
   const detail = `A batch has at most ${BATCH_RECORDS_MAX} records.`;
   return new Problem("too-large", detail, { members: { records_max: BATCH_RECORDS_MAX } });

@@ -22,9 +22,8 @@ import {
 import { mediaTypes } from "../media-type.ts";
 
 /**
- * Takes records from JSON in valid UTF-8 into a batch without parsing them. Only the common forms are known here. For all
- * else, wrong or just unusual, the functions return null: then the records must be read by their schema, which also says
- * what is wrong.
+ * The fast path of appends copies records from JSON in valid UTF-8 into a batch without parsing them. It knows only the common
+ * forms, and returns null for wrong or unusual JSON. Then the schema reads the records, and says what is wrong.
  */
 
 /** A batch, and the media type of all its records: a log of JSON accepts only JSON values. */
@@ -41,8 +40,8 @@ const names = {
 };
 
 /**
- * The records in the member `records` of an object, and the text of the object with `[]` in their place, which is not
- * checked. `onParsed` hears how many values had to be parsed nevertheless: headers, and texts with escapes.
+ * Takes the member `records` out of an object. `rest` is the object's text with `[]` in their place, and is not checked.
+ * `onParsed` gets the number of values that still had to be parsed: headers, and texts with escapes.
  */
 export function liftRecords(
   bytes: Uint8Array,
@@ -59,12 +58,12 @@ export function liftRecords(
   return mayRepeat(rest) ? null : { batch, rest };
 }
 
-/** Whether the member may be there again, also with an escape in its name. Then the last one counts. */
+/** Whether `records` may be there twice, also with an escape in its name. */
 function mayRepeat(rest: string): boolean {
   return rest.includes("\\") || rest.indexOf('"records"') !== rest.lastIndexOf('"records"');
 }
 
-/** The records of NDJSON, one a line. */
+/** The records of NDJSON, one on each line. */
 export function takeLines(bytes: Uint8Array): SentBatch | null {
   const taker = new RecordTaker(bytes);
   for (let at = blanksEnd(bytes, 0); at < bytes.length; ) {
@@ -93,16 +92,17 @@ function memberAt(bytes: Uint8Array, name: Uint8Array): number {
   return none;
 }
 
+/** One call of the parser costs as much as parsing this many values. */
 const callValues = 2;
 
 /** Collects records from one text. Positions are as in `json-scanner.ts`. */
 class RecordTaker {
-  /** The values that were parsed. A call of the parser costs as much as `callValues` more. */
+  /** The number of parsed values, with `callValues` for each call of the parser. */
   parsed = 0;
   readonly #bytes: Uint8Array;
   readonly #batch: BatchWriter;
   #isJson = true;
-  /** Of the present record. */
+  /** This field and the next ones describe the current record. */
   #format: RecordFormat | null = null;
   #value: Uint8Array;
   #start = 0;
@@ -115,7 +115,7 @@ class RecordTaker {
     this.#batch = new BatchWriter(0, bytes.length);
   }
 
-  /** Null if there is none, or if a limit may be exceeded. No record is longer than its JSON. */
+  /** The batch; null if it is empty, or may exceed a limit. No record is longer than its JSON. */
   finish(): SentBatch | null {
     const { count } = this.#batch;
     if (count === 0 || count > BATCH_RECORDS_MAX || this.#bytes.length > BATCH_BYTES_MAX) return null;

@@ -21,7 +21,7 @@ import * as z from "../zod.ts";
 const utf8 = new TextEncoder();
 const base64Pattern = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** Not `z.record`, which drops the name `__proto__`. */
+/** The headers are not a `z.record`, which would drop the name `__proto__`. */
 const headers = z
   .custom<HeadersInput>(isHeaders, `must be an object of at most ${HEADERS_MAX} well-formed strings`)
   .openapi({ type: "object", additionalProperties: { type: "string" }, maxProperties: HEADERS_MAX });
@@ -35,7 +35,7 @@ export const recordInput = z
       .optional()
       .openapi({ description: "A text." }),
     json: z.unknown().optional().openapi({
-      description: "It is kept, and comes back, as the text that was sent.",
+      description: "Any JSON value. It is stored and returned as the text that was sent.",
     }),
     base64: z.string().optional().openapi({ description: "Bytes (RFC 4648 §4, padded).", format: "byte" }),
     headers: headers.optional().openapi({ description: "Texts by name, which come back with the record." }),

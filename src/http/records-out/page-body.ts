@@ -7,12 +7,12 @@ import type { PageFormat } from "../media-type.ts";
 /** Formats in which many records can be read. */
 export type ManyFormat = Exclude<PageFormat, "raw">;
 
-/** About what a record has beside its value, bytes. */
+/** About how much each format adds to the value of a record, bytes. */
 const framingBytes: Readonly<Record<ManyFormat, number>> = { json: 72, ndjson: 72, framed: 4 };
 
 const newline = 0x0a;
 
-/** The records of a page: of JSON, with commas between them. `before` and `after` are texts around them. */
+/** The records of a page in a format, between the texts `before` and `after`. In JSON, commas separate them. */
 export function pageBytes(
   page: PageRecords,
   format: ManyFormat,
@@ -47,7 +47,7 @@ function writeRecords(out: ByteWriter, page: PageRecords, format: ManyFormat): v
 }
 
 /** A record at its place in its log. */
-export interface PlacedRecord {
+interface PlacedRecord {
   readonly seq: number;
   /** The leader's clock when it was appended, ms since the epoch. */
   readonly timestamp: number;
@@ -58,8 +58,8 @@ export interface PlacedRecord {
 type PageRecords = Pick<Page, "batches" | "from" | "next">;
 
 /**
- * Goes through the records of a page: `batch` is at the record while `use` runs. The batches of a page may hold others before
- * and after them, and, in a fork, beyond their `count`.
+ * Goes through the records of a page: `batch` is at the record while `use` runs. The batches may also hold records outside
+ * the page, and in a fork more records than their `count`.
  */
 export function eachRecord(
   { batches, from, next }: PageRecords,
@@ -96,7 +96,7 @@ const parts = {
   data: bytesOf(',"data":"'),
   base64: bytesOf(',"base64":"'),
 };
-/** How a string has each character of ASCII. */
+/** The form of each ASCII character in a JSON string. */
 const escapes = Array.from({ length: 128 }, (_, code) =>
   bytesOf(JSON.stringify(String.fromCharCode(code)).slice(1, -1)),
 );
@@ -111,7 +111,7 @@ export class RecordJson {
   readonly #out: ByteWriter;
   /** Whether line ends become spaces, so that each record is one line. */
   readonly #isLine: boolean;
-  /** All records of a batch have the same time. */
+  /** The last timestamp and its text are kept, because all records of a batch have the same time. */
   #timestamp = -1;
   #time: Uint8Array = noBytes;
 
@@ -120,7 +120,7 @@ export class RecordJson {
     this.#isLine = isLine;
   }
 
-  /** Writes the record at which `batch` is. */
+  /** Writes the current record of `batch`. */
   write(batch: BatchReader, seq: number, timestamp: number): void {
     const out = this.#out;
     if (timestamp !== this.#timestamp) {
@@ -154,7 +154,7 @@ export class RecordJson {
     }
   }
 
-  /** Copies what stands for itself in a string, and escapes the rest. */
+  /** Writes a text as the inside of a JSON string. */
   #text(bytes: Uint8Array, start: number, end: number): void {
     let at = start;
     for (;;) {

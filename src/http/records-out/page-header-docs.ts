@@ -16,12 +16,15 @@ export const pageHeaderDocs = {
 
 /** The headers of a page that can be cached. */
 export const keptHeaderDocs = {
-  ETag: { description: "Of a page that never changes, for `If-None-Match`.", ...string },
+  ETag: { description: "The tag of a page that never changes, for `If-None-Match`.", ...string },
   "Cache-Control": { description: "`immutable` for a page that never changes.", ...string },
 };
 
-/** The headers of raw bytes, beside those of a page. */
+/** The additional headers of raw bytes. */
 export const rawHeaderDocs = {
-  "Timberline-Seq": { description: "Of raw bytes: the record's sequence number.", ...integer },
-  "Timberline-Timestamp": { description: "Of raw bytes: the record's time, ms since the epoch.", ...integer },
+  "Timberline-Seq": { description: "Only for raw bytes: the record's sequence number.", ...integer },
+  "Timberline-Timestamp": {
+    description: "Only for raw bytes: the record's time, ms since the epoch.",
+    ...integer,
+  },
 };

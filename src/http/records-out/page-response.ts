@@ -13,10 +13,8 @@ export function pageResponse(request: Request, asked: AskedPage, page: Page, ind
   return new Response(paidBody(request, pageBytes(page, asked.format, before, after)), { headers });
 }
 
-/** The names of headers, with their values. */
 type HeaderValues = Readonly<Record<string, string>>;
 
-/** The headers of a page in its format. */
 function headersOf(asked: AskedPage, page: Page, index: number): HeaderValues {
   const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
   return isSettled(asked, page) ? { ...headers, ...keptHeaders(asked, page.log) } : headers;
@@ -59,7 +57,7 @@ interface AskedMany extends AskedPage {
   readonly format: ManyFormat;
 }
 
-/** The page that would have all records that are asked for, if a page could be so long. It has the batches of `first`. */
+/** A page that spans all records of a long read. It has only the batches of `first`. */
 export function wholePage({ limit, until }: AskedPage, first: Page): Page {
   const end = Math.min(until ?? first.tail, first.tail);
   const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
@@ -119,7 +117,7 @@ function isSettled({ from }: AskedPage, { next, tail }: Page): boolean {
  * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache would serve it to
  * clients without a token, or with a token for other logs. `Vary` separates formats and tokens.
  */
-export function keptHeaders(asked: AskedPage, log: LogId): Readonly<Record<string, string>> {
+export function keptHeaders(asked: AskedPage, log: LogId): HeaderValues {
   return {
     "Cache-Control": "private, max-age=31536000, immutable",
     Vary: "Accept, Authorization",
@@ -127,7 +125,7 @@ export function keptHeaders(asked: AskedPage, log: LogId): Readonly<Record<strin
   };
 }
 
-/** The tag of `If-None-Match` (RFC 9110 §13.1.2) that this question's page would have; null: none of them. */
+/** The tag in `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
 export function keptTag(asked: AskedPage, ifNoneMatch: string): string | null {
   return entityTags(ifNoneMatch).find((tag) => tag.endsWith(`.${question(asked)}"`)) ?? null;
 }
@@ -138,8 +136,8 @@ export function isOf(tag: string, asked: AskedPage, log: LogId): boolean {
 }
 
 /**
- * The life of the log, because another life has other records, and the whole question. Weak for JSON, which also has
- * the log's present tail (RFC 9110 §8.8.1). In the other formats every byte is the same.
+ * A tag names the life of the log, because another life has other records, and the whole question. It is weak for JSON, which
+ * also has the log's current tail (RFC 9110 §8.8.1). In the other formats every byte is the same.
  */
 function tagOf(asked: AskedPage, log: LogId): string {
   const tag = `"${log}.${question(asked)}"`;
@@ -152,8 +150,8 @@ function question({ from, limit, max_bytes, until, format }: AskedPage): string 
 }
 
 /**
- * A body that is made as its reader takes it, `ahead` chunks earlier, so that a slow reader costs little memory. If `chunks` throws,
- * it breaks off.
+ * A body that is made at most `ahead` chunks before its reader takes them, so that a slow reader costs little memory. If
+ * `chunks` throws, the body breaks off.
  */
 export function streamOf(
   chunks: AsyncGenerator<Uint8Array, void, undefined>,

@@ -6,10 +6,10 @@ import * as z from "../zod.ts";
 const placePattern = /^(earliest|tail|0|-?[1-9][0-9]*)$/;
 const timePrefix = "time:";
 
-/** Records of one page. A read of more takes several. */
+/** The most records of one page. A longer read takes several pages. */
 export const PAGE_RECORDS_MAX = 10_000;
 
-/** Stored bytes of a page, if its reader does not say. */
+/** The default of `max_bytes`. */
 export const PAGE_BYTES_DEFAULT = 1_048_576;
 
 const fromParameter = z
@@ -33,25 +33,25 @@ export const readQuery = z
     from: fromParameter.default({ at: "earliest" }).openapi({ default: "earliest" }),
     until: naturalParameter()
       .optional()
-      .openapi({ description: "Of pages: where to end; no record at or after this sequence number." }),
+      .openapi({ description: "Where a page ends: it has no record at or after this sequence number." }),
     limit: naturalParameter(1)
       .optional()
       .openapi({
-        description: `Of pages: records, at most; 1000 by default, 1 of raw bytes. More than ${PAGE_RECORDS_MAX} are a long read: all of them come in one streamed answer.`,
+        description: `The most records of a page: 1000 by default, 1 for raw bytes. More than ${PAGE_RECORDS_MAX} make a long read, which comes in one streamed answer.`,
       }),
     max_bytes: naturalParameter(1, 4_194_304).optional().openapi({
       description:
-        "Of pages: stored bytes, at most, in whole batches; there is always one batch. Not of a long read.",
+        "The most stored bytes of a page, in whole batches. A page always has at least one batch. Not for a long read.",
       default: PAGE_BYTES_DEFAULT,
     }),
     wait: naturalParameter(0, 30_000).default(0).openapi({
       description:
-        "Of pages: if there is nothing to read yet, wait this long for it, ms (long poll), but no longer than half of the log's `ttl_s`. There is no wait at the end of a closed log. Of events: between signs of life, at least 1,000. Not of a WebSocket.",
+        "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log. For events, it is the time between heartbeats, at least 1,000. Not for a WebSocket.",
       default: 0,
     }),
     lastEventId: z.string().optional().openapi({
       description:
-        "Of events: the same as `Last-Event-ID`, which counts if there are both. Some replacements of `EventSource` send it.",
+        "For events: the same as `Last-Event-ID`, which wins if both are sent. Some replacements of `EventSource` send it.",
     }),
   })
   .refine(({ limit = 0, max_bytes }) => max_bytes === undefined || limit <= PAGE_RECORDS_MAX, {
@@ -65,7 +65,7 @@ export const readQuery = z
 
 export const readHeaders = z.object({
   "last-event-id": z.string().optional().openapi({
-    description: "Of events: the id of the last one that arrived; the stream continues after it.",
+    description: "The id of the last event that arrived. The events continue after it.",
   }),
   "if-none-match": z
     .string()

@@ -10,7 +10,7 @@ export const appendedExample = {
 export const appendOutput = z
   .object({
     start: z.int().min(0).openapi({ description: "The first record's sequence number." }),
-    end: z.int().min(0).openapi({ description: "One after the last record's." }),
+    end: z.int().min(0).openapi({ description: "The sequence number after the last record." }),
     tail: z.int().min(0).openapi({ description: "The next sequence number right after this append." }),
     index: z.int().min(1).openapi({ description: "A read with this `min_index` sees the records." }),
     term: z.int().min(1).openapi({ description: "The term of the leader." }),
