@@ -8,16 +8,15 @@ import { type AppEnv, type Env, prefixOf } from "../http/env.ts";
 import { FaceRouter, LazyApp, type Routes } from "../http/lazy-app.ts";
 import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { logRequests } from "../http/request-log.ts";
-import { isStreamPath, type Scope, scopes } from "../http/scope.ts";
+import { isStreamPath } from "../http/scope.ts";
 import { Admission } from "../routing/admission.ts";
 import type { Api } from "../routing/visit.ts";
 
 /** Adds the routes of a module. */
 type Add = (routes: Routes, api: Api) => void;
-type AddToScope = (routes: Routes, api: Api, scope: Scope) => void;
 
-/** Each module with the routes that it serves below each scope, in the order of the document. */
-const routesOfLogs: readonly (readonly [string, () => Promise<AddToScope>])[] = [
+/** Each module with the routes that it serves below `/v1` and below each cluster, in the order of the document. */
+const routesOfLogs: readonly (readonly [string, () => Promise<Add>])[] = [
   ["put /logs/{log}", async () => (await import("./logs/logs.ts")).createRoute],
   ["get /logs/{log}", async () => (await import("./logs/logs.ts")).describeRoute],
   ["get /logs", async () => (await import("./logs/logs.ts")).listRoute],
@@ -82,9 +81,10 @@ export function createApp(api: Api): LazyApp {
     return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
   };
   app.use(logRequests, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
-  for (const scope of scopes)
-    for (const [served, load] of routesOfLogs)
-      app.load([served.replace("/", `${scope.base}/`)], async (routes) => (await load())(routes, api, scope));
+  for (const [served, load] of routesOfLogs)
+    app.load([served.replace("/", "/v1/")], async (routes) => (await load())(routes, api), {
+      isForEachCluster: true,
+    });
   for (const [served, load] of otherRoutes) app.load(served, async (routes) => (await load())(routes, api));
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));

@@ -13,7 +13,6 @@ import {
 } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { serve } from "../http/route.ts";
-import type { Scope } from "../http/scope.ts";
 import { invalidRequest } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../log/documents.ts";
@@ -35,11 +34,11 @@ import {
 import type { DocumentsQuery } from "../transport/protocol.ts";
 
 /** `PUT …/logs/{log}/consumers/{consumer}`. */
-export function putConsumerRoute(routes: Routes, api: Api, scope: Scope): void {
+export function putConsumerRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "put" as const,
-    path: `${scope.base}/logs/{log}/consumers/{consumer}`,
-    operationId: `putConsumer${scope.suffix}`,
+    path: "/v1/logs/{log}/consumers/{consumer}",
+    operationId: "putConsumer",
     summary: "Move, lease or release a consumer",
     description:
       "Creates the consumer if there is none, unless the request only releases a lease (`consumer-not-found`). While there is a lease, only its holder may write. Once the lease is over, a move under it is refused, unless it takes the lease again: then give `If-Match`, as another client may have moved the position since.",
@@ -54,7 +53,7 @@ export function putConsumerRoute(routes: Routes, api: Api, scope: Scope): void {
       "version-mismatch",
       "beyond-tail",
     ] as const,
-    params: consumerParams(scope),
+    params: consumerParams,
     query: z.strictObject(deadlineQuery),
     headers: versionHeaders,
     body: consumerInput,
@@ -133,16 +132,16 @@ function expectedVersion({
 }
 
 /** `GET …/logs/{log}/consumers/{consumer}`. */
-export function getConsumerRoute(routes: Routes, api: Api, scope: Scope): void {
+export function getConsumerRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "get" as const,
-    path: `${scope.base}/logs/{log}/consumers/{consumer}`,
-    operationId: `getConsumer${scope.suffix}`,
+    path: "/v1/logs/{log}/consumers/{consumer}",
+    operationId: "getConsumer",
     summary: "A consumer's position and lease",
     tags: ["consumers"],
     allows: "read" as const,
     problems: ["log-not-found", "log-gone", "consumer-not-found"] as const,
-    params: consumerParams(scope),
+    params: consumerParams,
     query: z.strictObject(consistencyQuery),
     responses: { 200: { description: "The consumer.", ...consumerAnswer }, ...errorResponses },
   };
@@ -224,16 +223,16 @@ const consumersOutput = z
   .openapi("Consumers", { example: { consumers: [example], cursor: null } });
 
 /** `GET …/logs/{log}/consumers`. */
-export function listConsumersRoute(routes: Routes, api: Api, scope: Scope): void {
+export function listConsumersRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "get" as const,
-    path: `${scope.base}/logs/{log}/consumers`,
-    operationId: `listConsumers${scope.suffix}`,
+    path: "/v1/logs/{log}/consumers",
+    operationId: "listConsumers",
     summary: "A log's consumers",
     tags: ["consumers"],
     allows: "read" as const,
     problems: ["log-not-found", "log-gone"] as const,
-    params: logParams(scope),
+    params: logParams,
     query: listQuery,
     responses: {
       200: {
@@ -265,11 +264,11 @@ const deleteQuery = z.strictObject({
 const deleteHeaders = versionHeaders.pick({ "if-match": true });
 
 /** `DELETE …/logs/{log}/consumers/{consumer}`. */
-export function deleteConsumerRoute(routes: Routes, api: Api, scope: Scope): void {
+export function deleteConsumerRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "delete" as const,
-    path: `${scope.base}/logs/{log}/consumers/{consumer}`,
-    operationId: `deleteConsumer${scope.suffix}`,
+    path: "/v1/logs/{log}/consumers/{consumer}",
+    operationId: "deleteConsumer",
     summary: "Delete a consumer",
     description:
       "While there is a lease, only its holder may delete the consumer. If another write comes in between, it is not deleted (`version-mismatch`).",
@@ -283,7 +282,7 @@ export function deleteConsumerRoute(routes: Routes, api: Api, scope: Scope): voi
       "lease-held",
       "version-mismatch",
     ] as const,
-    params: consumerParams(scope),
+    params: consumerParams,
     query: deleteQuery,
     headers: deleteHeaders,
     responses: { 204: { description: "It is deleted." }, ...errorResponses },

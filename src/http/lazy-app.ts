@@ -4,7 +4,7 @@ import type { Result, Router } from "hono/router";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { TrieRouter } from "hono/router/trie-router";
 import type { AppEnv } from "./env.ts";
-import { isStreamPath, routingPath } from "./scope.ts";
+import { isStreamPath, routingPath, routingPaths } from "./scope.ts";
 
 /** Adds something to the document of the API. */
 export type Description = (document: OpenAPIRegistry) => void;
@@ -12,7 +12,13 @@ export type Description = (document: OpenAPIRegistry) => void;
 /** What a module adds to the app: handlers, and what the document says of them. */
 export class Routes {
   readonly descriptions: Description[] = [];
+  /** Whether each route is also served below the name of a cluster: see `inCluster`. */
+  readonly isForEachCluster: boolean;
   readonly #handlers = new Map<string, Handler<AppEnv>>();
+
+  constructor(isForEachCluster: boolean) {
+    this.isForEachCluster = isForEachCluster;
+  }
 
   /** `path` is written as in the document: `/v1/logs/{log}`. */
   on(method: string, path: string, handler: Handler<AppEnv>): void {
@@ -36,19 +42,22 @@ export type Load = (routes: Routes) => Promise<void>;
 export class LazyApp extends Hono<AppEnv> {
   readonly #modules: (() => Promise<Routes>)[] = [];
 
-  /** `served`: the method and the path of each route of the module, such as `get /v1/logs/{log}`. */
-  load(served: readonly string[], load: Load): void {
+  /**
+   * Adds a module. `served` has the method and the path of each of its routes, such as `get /v1/logs/{log}`. With
+   * `isForEachCluster`, the same handlers also serve `/v1/clusters/{cluster}/logs/{log}`.
+   */
+  load(served: readonly string[], load: Load, { isForEachCluster = false } = {}): void {
     let loaded: Routes | undefined;
     // A promise is not kept: if the request that began to load is cancelled, it may never settle.
     const routes = async (): Promise<Routes> => {
-      loaded ??= await routesOf(load);
+      loaded ??= await routesOf(load, isForEachCluster);
       return loaded;
     };
     this.#modules.push(routes);
     for (const route of served) {
       const [method = "", path = ""] = route.split(" ");
       let handler: Handler<AppEnv> | undefined;
-      this.on(method, routingPath(path), async (c, next) => {
+      this.on(method, isForEachCluster ? routingPaths(path) : [routingPath(path)], async (c, next) => {
         handler ??= (await routes()).at(method, path);
         return handler(c, next);
       });
@@ -62,8 +71,8 @@ export class LazyApp extends Hono<AppEnv> {
   }
 }
 
-async function routesOf(load: Load): Promise<Routes> {
-  const routes = new Routes();
+async function routesOf(load: Load, isForEachCluster: boolean): Promise<Routes> {
+  const routes = new Routes(isForEachCluster);
   await load(routes);
   return routes;
 }

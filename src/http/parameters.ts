@@ -8,7 +8,6 @@ import {
 import type { ProducerTuple } from "../log/types.ts";
 import { ACCESS_TOKEN } from "./auth/credential.ts";
 import { producerIdPattern } from "./producer-id.ts";
-import type { Scope } from "./scope.ts";
 import { invalidRequest } from "./validation.ts";
 import * as z from "./zod.ts";
 
@@ -113,31 +112,9 @@ export const accessTokenQuery = {
   }),
 };
 
-/** The path parameters of routes in a scope. */
-
-const mainParams = z.object({});
-const clusterParams = z.object({ cluster: clusterName });
-const mainLogParams = z.object({ log: logName });
-const clusterLogParams = z.object({ cluster: clusterName, log: logName });
-const mainConsumerParams = mainLogParams.extend({ consumer: consumerName });
-const clusterConsumerParams = clusterLogParams.extend({ consumer: consumerName });
-
-/** Of a route for all logs. */
-export function scopeParams({ namesCluster }: Scope): typeof mainParams | typeof clusterParams {
-  return namesCluster ? clusterParams : mainParams;
-}
-
-/** Of a route for one log. */
-export function logParams({ namesCluster }: Scope): typeof mainLogParams | typeof clusterLogParams {
-  return namesCluster ? clusterLogParams : mainLogParams;
-}
-
-/** Of a route for one of a log's consumers. */
-export function consumerParams({
-  namesCluster,
-}: Scope): typeof mainConsumerParams | typeof clusterConsumerParams {
-  return namesCluster ? clusterConsumerParams : mainConsumerParams;
-}
+/** The path parameters of a route for one log, and of a route for one of its consumers. */
+export const logParams = z.object({ log: logName });
+export const consumerParams = logParams.extend({ consumer: consumerName });
 
 export const producerId = z
   .string()
@@ -146,12 +123,10 @@ export const producerId = z
 
 /** The headers that make an append, or a close, happen exactly once. */
 export const producerHeaders = {
-  "producer-id": producerId
-    .optional()
-    .openapi({
-      description:
-        "The producer's name. With `Producer-Epoch` and `Producer-Seq`, the request happens exactly once.",
-    }),
+  "producer-id": producerId.optional().openapi({
+    description:
+      "The producer's name. With `Producer-Epoch` and `Producer-Seq`, the request happens exactly once.",
+  }),
   "producer-epoch": naturalParameter()
     .optional()
     .openapi({ description: "A new instance of the producer uses a higher epoch." }),

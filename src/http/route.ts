@@ -6,8 +6,10 @@ import type { AppEnv } from "./env.ts";
 import type { Routes } from "./lazy-app.ts";
 import { parseMediaType } from "./media-type.ts";
 import { problemResponses } from "./openapi.ts";
+import { clusterName } from "./parameters.ts";
 import { Problem } from "./problem.ts";
 import type { ProblemName } from "./problem-table.ts";
+import { inCluster } from "./scope.ts";
 import { invalidBody, queryOf, validated, validatedHeaders } from "./validation.ts";
 import * as z from "./zod.ts";
 
@@ -45,9 +47,10 @@ export function serve<O extends Operation>(
   handler: (c: Context<AppEnv>, input: Input<O>) => Response | Promise<Response>,
 ): void {
   describe(routes, operation);
+  const named = routes.isForEachCluster ? withCluster(operation) : operation;
   routes.on(operation.method, operation.path, async (c) => {
     const grant = await grantOf(c, operation);
-    const input = await inputOf(c, operation);
+    const input = await inputOf(c, c.req.param("cluster") === undefined ? operation : named);
     return handler(c, { ...input, query: withinToken(input.query, grant), grant } as Input<O>);
   });
 }
@@ -64,7 +67,17 @@ function withinToken(query: unknown, grant: Grant | undefined): unknown {
 
 /** Adds an operation that is served elsewhere to the document. */
 export function describe(routes: Routes, operation: Operation): void {
-  routes.descriptions.push((document) => document.registerPath(described(operation)));
+  routes.descriptions.push((document) => {
+    document.registerPath(described(operation));
+    if (routes.isForEachCluster) document.registerPath(described(withCluster(operation)));
+  });
+}
+
+/** An operation for `main`, in its form for any cluster. The document lists both forms, so generated clients have both. */
+function withCluster(operation: Operation): Operation {
+  const { path, operationId, params } = operation;
+  const named = z.object({ cluster: clusterName, ...params?.shape });
+  return { ...operation, path: inCluster(path), operationId: `${operationId}InCluster`, params: named };
 }
 
 function described({

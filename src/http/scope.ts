@@ -13,22 +13,18 @@ export function clusterNameIn(c: Context): string {
   return c.req.param("cluster") ?? MAIN;
 }
 
-/** A place for the routes of logs: below a cluster's name, or without it, for `main`. */
-export interface Scope {
-  readonly base: string;
-  readonly namesCluster: boolean;
-  /** Makes operation ids unique. */
-  readonly suffix: string;
+/** A path for `main`, such as `/v1/logs`, in its form for any cluster: `/v1/clusters/{cluster}/logs`. */
+export function inCluster(path: string): string {
+  return path.replace("/v1/", "/v1/clusters/{cluster}/");
 }
 
-/** All scopes. */
-export const scopes: readonly Scope[] = [
-  { base: "/v1", namesCluster: false, suffix: "" },
-  { base: "/v1/clusters/{cluster}", namesCluster: true, suffix: "InCluster" },
-];
+/** Both forms of a path for `main`, as the router writes them. */
+export function routingPaths(path: string): string[] {
+  return [path, inCluster(path)].map(routingPath);
+}
 
-/** Below these paths, as the router writes them, is the Durable Streams face. */
-export const streamPaths: readonly string[] = scopes.map(({ base }) => routingPath(`${base}/stream/*`));
+/** The Durable Streams face is below these paths. */
+export const streamPaths: readonly string[] = routingPaths("/v1/stream/*");
 
 const streamPath = /^\/v1(?:\/clusters\/[^/]+)?\/stream(?:\/|$)/;
 

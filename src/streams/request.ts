@@ -2,10 +2,10 @@ import type { Context, Handler } from "hono";
 import { tryDecodeURIComponent } from "hono/utils/url";
 import { type AppEnv, prefixOf } from "../http/env.ts";
 import type { Routes } from "../http/lazy-app.ts";
-import { clusterName, logName, scopeParams } from "../http/parameters.ts";
+import { clusterName, logName } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { describe, type Operation } from "../http/route.ts";
-import { clusterNameIn, MAIN, type Scope } from "../http/scope.ts";
+import { clusterNameIn, MAIN } from "../http/scope.ts";
 import { invalidRequest, validated } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import type { Refusal } from "../log/outcome.ts";
@@ -24,9 +24,9 @@ export function visitStreams(c: Context<AppEnv>, api: Api): Promise<Visit> {
   return visit(c, api, REQUEST_TIMEOUT_MS);
 }
 
-/** An operation of this API, for the OpenAPI document, without the parts that depend on the scope. */
+/** An operation of this API, for the OpenAPI document. */
 export type Route = Omit<Operation, "params" | "operationId"> & {
-  /** Below the scope's base. `{path}` stands for a stream's path, with its slashes. */
+  /** The path below `/v1`. `{path}` stands for a stream's path, with its slashes. */
   readonly path: string;
   readonly operationId: string;
   /** Path parameters. */
@@ -34,22 +34,21 @@ export type Route = Omit<Operation, "params" | "operationId"> & {
 };
 
 /**
- * Serves a route in a scope, and adds it to the document. Its handler validates, because the answers are the
+ * Serves a route, and adds it to the document. Its handler validates, because the answers are the
  * protocol's.
  */
-export function serveRoute(routes: Routes, scope: Scope, route: Route, handler: Handler<AppEnv>): void {
-  describeRoute(routes, scope, route);
-  routes.on(route.method, scope.base + route.path, handler);
+export function serveRoute(routes: Routes, route: Route, handler: Handler<AppEnv>): void {
+  describeRoute(routes, route);
+  routes.on(route.method, `/v1${route.path}`, handler);
 }
 
 /** Adds a route that is served elsewhere to the document. */
-export function describeRoute(routes: Routes, scope: Scope, route: Route): void {
+export function describeRoute(routes: Routes, route: Route): void {
   const { params, ...rest } = route;
   describe(routes, {
     ...rest,
-    path: scope.base + route.path,
-    operationId: route.operationId + scope.suffix,
-    params: z.object({ ...scopeParams(scope).shape, ...params }),
+    path: `/v1${route.path}`,
+    params: z.object(params),
   });
 }
 

@@ -10,20 +10,20 @@ import { type AppEnv, prefixOf } from "../http/env.ts";
 import type { LazyApp } from "../http/lazy-app.ts";
 import type { ProblemOutput } from "../http/openapi.ts";
 import { Problem } from "../http/problem.ts";
-import { routingPath, type Scope, scopes, streamPaths } from "../http/scope.ts";
+import { routingPaths, streamPaths } from "../http/scope.ts";
 import type { Api } from "../routing/visit.ts";
 import { headerDocs } from "./header-docs.ts";
 import { problemCode } from "./subscriptions/refusal.ts";
 
-const stream = "/stream/{path}";
-const subscriptions = "/stream/__ds/subscriptions";
+const stream = "/v1/stream/{path}";
+const subscriptions = "/v1/stream/__ds/subscriptions";
 const subscription = `${subscriptions}/{id}`;
 
 const servedOfStreams = [`get ${stream}`, `put ${stream}`, `post ${stream}`, `delete ${stream}`];
 
 const servedOfSubscriptions = [
-  "get /stream/__ds/jwks.json",
-  "delete /stream/__ds/jwks.json",
+  "get /v1/stream/__ds/jwks.json",
+  "delete /v1/stream/__ds/jwks.json",
   `put ${subscription}`,
   `get ${subscriptions}`,
   `get ${subscription}`,
@@ -51,34 +51,27 @@ export function streamRoutes(app: LazyApp, api: Api): void {
   const shared = crossOrigin(app, streamsFace);
   for (const path of streamPaths) app.use(path, secure, shared);
   app.load([], async (routes) => (await import("./subscriptions/docs.ts")).describeMessages(routes));
-  for (const scope of scopes) subscriptionsIn(app, api, scope);
-  for (const scope of scopes) streamsIn(app, api, scope);
-}
-
-function subscriptionsIn(app: LazyApp, api: Api, scope: Scope): void {
-  const below = routingPath(`${scope.base}/stream/__ds/*`);
-  app.use(below, protocolErrors);
-  app.load(inScope(servedOfSubscriptions, scope), async (routes) =>
-    (await import("./subscriptions/subscription-routes.ts")).subscriptionRoutes(routes, api, scope),
+  const reserved = routingPaths("/v1/stream/__ds/*");
+  app.on("ALL", reserved, protocolErrors);
+  app.load(
+    servedOfSubscriptions,
+    async (routes) =>
+      (await import("./subscriptions/subscription-routes.ts")).subscriptionRoutes(routes, api),
+    { isForEachCluster: true },
   );
-  app.all(below, (c) => {
+  app.on("ALL", reserved, (c) => {
     throw new Problem("route-not-found", `There is no ${c.req.method} ${prefixOf(c.env)}${c.req.path}.`);
   });
-}
-
-function streamsIn(app: LazyApp, api: Api, scope: Scope): void {
-  app.load(inScope(servedOfStreams, scope), async (routes) =>
-    (await import("./stream-routes.ts")).streamRoutes(routes, api, scope),
+  app.load(
+    servedOfStreams,
+    async (routes) => (await import("./stream-routes.ts")).streamRoutes(routes, api),
+    { isForEachCluster: true },
   );
-  app.all(routingPath(scope.base + stream), (c) => {
+  app.on("ALL", routingPaths(stream), (c) => {
     const allow = allMethods.join(", ");
     const detail = `${prefixOf(c.env)}${c.req.path} takes ${allow}.`;
     throw new Problem("method-not-allowed", detail, { headers: { Allow: allow } });
   });
-}
-
-function inScope(served: readonly string[], { base }: Scope): readonly string[] {
-  return served.map((route) => route.replace("/", `${base}/`));
 }
 
 /** The protocol allows all pages, unless the operator names origins. */

@@ -3,7 +3,6 @@ import { authorize } from "../http/auth/auth.ts";
 import type { AppEnv } from "../http/env.ts";
 import type { Routes } from "../http/lazy-app.ts";
 import { errorResponses } from "../http/openapi.ts";
-import type { Scope } from "../http/scope.ts";
 import { type Api, carryOut } from "../routing/visit.ts";
 import { append, appendRoute } from "./append-to-stream.ts";
 import { create, createRoute } from "./create-stream.ts";
@@ -12,13 +11,13 @@ import { headRoute, read, readRoute } from "./read-stream.ts";
 import { describeRoute, type Route, serveRoute, streamName, streamParams, visitStreams } from "./request.ts";
 
 /** The routes of a stream. */
-export function streamRoutes(routes: Routes, api: Api, scope: Scope): void {
-  serveRoute(routes, scope, readRoute, (c) => read(c, api));
-  describeRoute(routes, scope, headRoute);
-  serveRoute(routes, scope, createRoute, (c) => create(c, api));
-  serveRoute(routes, scope, appendRoute, (c) => append(c, api));
-  serveRoute(routes, scope, removeRoute, (c) => remove(c, api));
-  describeRoute(routes, scope, preflightRoute);
+export function streamRoutes(routes: Routes, api: Api): void {
+  serveRoute(routes, readRoute, (c) => read(c, api));
+  describeRoute(routes, headRoute);
+  serveRoute(routes, createRoute, (c) => create(c, api));
+  serveRoute(routes, appendRoute, (c) => append(c, api));
+  serveRoute(routes, removeRoute, (c) => remove(c, api));
+  describeRoute(routes, preflightRoute);
 }
 
 const removeRoute: Route = {

@@ -13,7 +13,6 @@ import { batchInput, readBatch } from "../../http/records-in/append-body.ts";
 import { recordInput } from "../../http/records-in/record-input.ts";
 import { appendedJson, appendOutput } from "../../http/records-out/schemas.ts";
 import { serve } from "../../http/route.ts";
-import type { Scope } from "../../http/scope.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { appendCommand } from "../../log/state.ts";
@@ -43,13 +42,13 @@ const appendHeaders = z.object({
 });
 
 /** `POST …/logs/{log}/records`. */
-export function appendRoute(routes: Routes, api: Api, scope: Scope): void {
+export function appendRoute(routes: Routes, api: Api): void {
   serve(
     routes,
     {
       method: "post",
-      path: `${scope.base}/logs/{log}/records`,
-      operationId: `appendRecords${scope.suffix}`,
+      path: "/v1/logs/{log}/records",
+      operationId: "appendRecords",
       summary: "Append records, all or none",
       tags: ["records"],
       allows: "append",
@@ -68,7 +67,7 @@ export function appendRoute(routes: Routes, api: Api, scope: Scope): void {
         "storage-full",
         "quota-exceeded",
       ],
-      params: logParams(scope),
+      params: logParams,
       query: appendQuery,
       headers: appendHeaders,
       content: {

@@ -10,7 +10,6 @@ import {
   producerOf,
 } from "../../http/parameters.ts";
 import { serve } from "../../http/route.ts";
-import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";
 import { type Api, carryOut, visit } from "../../routing/visit.ts";
@@ -23,9 +22,9 @@ const trimInput = z
   .openapi("TrimInput", { example: { before: 1 } });
 
 /** `POST …/logs/{log}/trim`. */
-export function trimRoute(routes: Routes, api: Api, scope: Scope): void {
+export function trimRoute(routes: Routes, api: Api): void {
   const operation = {
-    ...changeOperation(scope, "trim"),
+    ...changeOperation("trim"),
     summary: "Drop the first records",
     description: "A trim can't be undone. Idempotent.",
     allows: "admin",
@@ -50,9 +49,9 @@ const fenceInput = z
   .openapi("FenceInput", { example: { token: "writer-2" } });
 
 /** `POST …/logs/{log}/fence`. */
-export function fenceRoute(routes: Routes, api: Api, scope: Scope): void {
+export function fenceRoute(routes: Routes, api: Api): void {
   const operation = {
-    ...changeOperation(scope, "fence"),
+    ...changeOperation("fence"),
     summary: "Set the fencing token",
     description: "Writers that send another token are refused from now on. Writers that send none are not.",
     allows: "append",
@@ -66,9 +65,9 @@ export function fenceRoute(routes: Routes, api: Api, scope: Scope): void {
 }
 
 /** `POST …/logs/{log}/close`. */
-export function closeRoute(routes: Routes, api: Api, scope: Scope): void {
+export function closeRoute(routes: Routes, api: Api): void {
   const operation = {
-    ...changeOperation(scope, "close"),
+    ...changeOperation("close"),
     summary: "Close a log",
     description:
       "The log never takes records again, and its readers learn that it ends. Idempotent. With a producer's headers, the close is that producer's next batch: if another client has closed the log, the answer is `log-closed`.",
@@ -101,13 +100,13 @@ export const changedOutput = z
   });
 
 /** The common parts of the routes that change a log's state. */
-function changeOperation(scope: Scope, verb: "trim" | "close" | "fence") {
+function changeOperation(verb: "trim" | "close" | "fence") {
   return {
     method: "post" as const,
-    path: `${scope.base}/logs/{log}/${verb}`,
-    operationId: `${verb}Log${scope.suffix}`,
+    path: `/v1/logs/{log}/${verb}`,
+    operationId: `${verb}Log`,
     tags: ["logs"],
-    params: logParams(scope),
+    params: logParams,
     query: z.strictObject(deadlineQuery),
     responses: {
       200: {

@@ -7,7 +7,6 @@ import { pageBytes } from "../../http/records-out/page-body.ts";
 import { pageHeaderDocs } from "../../http/records-out/page-header-docs.ts";
 import { recordOutput } from "../../http/records-out/schemas.ts";
 import { serve } from "../../http/route.ts";
-import type { Scope } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { toSeq } from "../../log/types.ts";
 import { assertWithin } from "../../routing/page-reader.ts";
@@ -28,19 +27,19 @@ const exportedRecord = recordOutput
   .openapi("ExportedRecord", { description: "One record in each line." });
 
 /** `GET …/logs/{log}/export`. */
-export function exportRoute(routes: Routes, api: Api, scope: Scope): void {
+export function exportRoute(routes: Routes, api: Api): void {
   serve(
     routes,
     {
       method: "get",
-      path: `${scope.base}/logs/{log}/export`,
-      operationId: `exportRecords${scope.suffix}`,
+      path: "/v1/logs/{log}/export",
+      operationId: "exportRecords",
       summary: "Read records with their producers",
       description: "A page for `timberline export`. The next one begins at `Timberline-Next`.",
       tags: ["records"],
       allows: "read",
       problems: ["log-not-found", "log-gone", "trimmed", "beyond-tail"],
-      params: logParams(scope),
+      params: logParams,
       query: z.strictObject({
         ...deadlineQuery,
         from: naturalParameter()

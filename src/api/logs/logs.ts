@@ -13,10 +13,9 @@ import {
   logPrefix,
   nameIn,
   naturalParameter,
-  scopeParams,
 } from "../../http/parameters.ts";
 import { describe, type Operation, serve } from "../../http/route.ts";
-import { clusterNameIn, type Scope } from "../../http/scope.ts";
+import { clusterNameIn } from "../../http/scope.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";
@@ -45,13 +44,13 @@ import {
 const json = { content: { "application/json": { schema: createdOutput } } };
 
 /** `PUT …/logs/{log}`. */
-export function createRoute(routes: Routes, api: Api, scope: Scope): void {
+export function createRoute(routes: Routes, api: Api): void {
   serve(
     routes,
     {
       method: "put",
-      path: `${scope.base}/logs/{log}`,
-      operationId: `createLog${scope.suffix}`,
+      path: "/v1/logs/{log}",
+      operationId: "createLog",
       summary: "Create a log, or set its retention or archive rule",
       description:
         "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice. With `fork`, an existing log must be this same fork (`log-exists`).",
@@ -70,7 +69,7 @@ export function createRoute(routes: Routes, api: Api, scope: Scope): void {
         "storage-full",
         "quota-exceeded",
       ],
-      params: logParams(scope),
+      params: logParams,
       query: z.strictObject(deadlineQuery),
       body: logInput.optional(),
       responses: {
@@ -117,19 +116,19 @@ const headers = {
 };
 
 /** `GET` and `HEAD` of `…/logs/{log}`. */
-export function describeRoute(routes: Routes, api: Api, scope: Scope): void {
+export function describeRoute(routes: Routes, api: Api): void {
   const shared = {
-    path: `${scope.base}/logs/{log}`,
+    path: "/v1/logs/{log}",
     tags: ["logs"],
     allows: "read",
     problems: ["log-not-found", "log-gone"],
-    params: logParams(scope),
+    params: logParams,
     query: z.strictObject(consistencyQuery),
   } as const satisfies Partial<Operation>;
   const get = {
     ...shared,
     method: "get",
-    operationId: `describeLog${scope.suffix}`,
+    operationId: "describeLog",
     summary: "Describe a log",
     responses: {
       200: { description: "The log.", headers, content: { "application/json": { schema: logOutput } } },
@@ -139,7 +138,7 @@ export function describeRoute(routes: Routes, api: Api, scope: Scope): void {
   describe(routes, {
     ...shared,
     method: "head",
-    operationId: `headLog${scope.suffix}`,
+    operationId: "headLog",
     summary: "A log's tail, in headers",
     responses: { 200: { description: "The log.", headers }, ...errorResponses },
   });
@@ -192,18 +191,17 @@ const logsOutput = z
   .openapi("Logs", { example: { logs: [logExample], prefix: "", cursor: null } });
 
 /** `GET …/logs`. */
-export function listRoute(routes: Routes, api: Api, scope: Scope): void {
+export function listRoute(routes: Routes, api: Api): void {
   serve(
     routes,
     {
       method: "get",
-      path: `${scope.base}/logs`,
-      operationId: `listLogs${scope.suffix}`,
+      path: "/v1/logs",
+      operationId: "listLogs",
       summary: "List logs by name",
       tags: ["logs"],
       allows: authorizeList,
       security: [{ bearer: ["read"] }],
-      params: scopeParams(scope),
       query: listQuery,
       responses: {
         200: {
@@ -258,18 +256,18 @@ async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
 }
 
 /** `DELETE …/logs/{log}`. */
-export function deleteRoute(routes: Routes, api: Api, scope: Scope): void {
+export function deleteRoute(routes: Routes, api: Api): void {
   serve(
     routes,
     {
       method: "delete",
-      path: `${scope.base}/logs/{log}`,
-      operationId: `deleteLog${scope.suffix}`,
+      path: "/v1/logs/{log}",
+      operationId: "deleteLog",
       summary: "Delete a log and its records",
       tags: ["logs"],
       allows: "admin",
       problems: ["log-not-found", "log-gone"],
-      params: logParams(scope),
+      params: logParams,
       query: z.strictObject(deadlineQuery),
       responses: { 204: { description: "It is deleted." }, ...errorResponses },
     },

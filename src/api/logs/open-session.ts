@@ -4,10 +4,10 @@ import { credentialOfFollower, isUpgrade } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import { errorResponses } from "../../http/openapi.ts";
-import { accessTokenQuery, logName, scopeParams } from "../../http/parameters.ts";
+import { accessTokenQuery, logName } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { serve } from "../../http/route.ts";
-import { clusterNameIn, type Scope } from "../../http/scope.ts";
+import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { type Api, ask, visit } from "../../routing/visit.ts";
@@ -26,17 +26,16 @@ const sessionLog = logName.optional().openapi({
 });
 
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
-export function openSessionRoute(routes: Routes, api: Api, scope: Scope): void {
+export function openSessionRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "get" as const,
-    path: `${scope.base}/sessions`,
-    operationId: `openSession${scope.suffix}`,
+    path: "/v1/sessions",
+    operationId: "openSession",
     summary: "Append to many logs and follow many over one WebSocket",
     description: `Appends are pipelined and acknowledged in their order; tails have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
     tags: ["records"],
     security: [{ bearer: ["read", "append"] }],
     problems: ["upgrade-required"] as const,
-    params: scopeParams(scope),
     query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
     responses: { 101: { description: "The session has begun." }, ...errorResponses },
   };

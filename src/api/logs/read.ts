@@ -31,7 +31,6 @@ import {
 } from "../../http/records-out/read-parameters.ts";
 import { recordOutput } from "../../http/records-out/schemas.ts";
 import { serve } from "../../http/route.ts";
-import type { Scope } from "../../http/scope.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { PageReader } from "../../routing/page-reader.ts";
@@ -65,11 +64,11 @@ const binary = (description: string) => ({
 });
 
 /** `GET …/logs/{log}/records`. */
-export function readRoute(routes: Routes, api: Api, scope: Scope): void {
+export function readRoute(routes: Routes, api: Api): void {
   const operation = {
     method: "get" as const,
-    path: `${scope.base}/logs/{log}/records`,
-    operationId: `readRecords${scope.suffix}`,
+    path: "/v1/logs/{log}/records",
+    operationId: "readRecords",
     summary: "Read records",
     description:
       "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag` and can be cached. A cache may keep it after the records are trimmed or the log is deleted.",
@@ -84,7 +83,7 @@ export function readRoute(routes: Routes, api: Api, scope: Scope): void {
       "not-acceptable",
       "upgrade-required",
     ] as const,
-    params: logParams(scope),
+    params: logParams,
     query: readQuery,
     headers: readHeaders,
     responses: {

@@ -5,7 +5,7 @@ import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
 import { Problem } from "../../http/problem.ts";
-import { clusterNameIn, type Scope } from "../../http/scope.ts";
+import { clusterNameIn } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
 import { type Api, visit } from "../../routing/visit.ts";
@@ -46,11 +46,10 @@ export class SubscriptionRefused extends Error {
 /** Serves a route whose refusals have the protocol's own form. */
 export function serveControl(
   routes: Routes,
-  scope: Scope,
   route: Route,
   handler: (c: Context<AppEnv>) => Promise<Response>,
 ): void {
-  serveRoute(routes, scope, route, async (c) => {
+  serveRoute(routes, route, async (c) => {
     try {
       return await handler(c);
     } catch (error) {
@@ -105,7 +104,9 @@ async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
     if (cause.limit !== undefined) throw limitReached(cause.limit);
-    throw new Problem("unavailable", `The ${what} of the subscriptions could not be read in time.`, { cause });
+    throw new Problem("unavailable", `The ${what} of the subscriptions could not be read in time.`, {
+      cause,
+    });
   }
 }
 

@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import { allows } from "../../http/auth/auth.ts";
 import { type AppEnv, isLocal } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
-import { clusterNameIn, type Scope } from "../../http/scope.ts";
+import { clusterNameIn } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/visit.ts";
 import type { Route } from "../request.ts";
@@ -30,26 +30,26 @@ import { listedOf, subscriptionOf } from "./view.ts";
 import { webhookUrlFault } from "./webhook.ts";
 
 /** The routes that create, show and end subscriptions, and link streams to them (Durable Streams §6). */
-export function controlRoutes(routes: Routes, api: Api, scope: Scope, known: KnownKeys): void {
-  serveControl(routes, scope, putRoute, async (c) => {
+export function controlRoutes(routes: Routes, api: Api, known: KnownKeys): void {
+  serveControl(routes, putRoute, async (c) => {
     const response = await put(c, api);
     // The first subscription makes the first keys.
     known.forget(c);
     return response;
   });
-  serveControl(routes, scope, listRoute, (c) => list(c, api));
-  serveControl(routes, scope, getRoute, (c) => get(c, api, known));
-  serveControl(routes, scope, deleteRoute, async (c) => {
+  serveControl(routes, listRoute, (c) => list(c, api));
+  serveControl(routes, getRoute, (c) => get(c, api, known));
+  serveControl(routes, deleteRoute, async (c) => {
     const id = await authorizeSubscription(c, api, "admin");
     return operate(c, api, { kind: "delete", id });
   });
-  serveControl(routes, scope, linkRoute, async (c) => {
+  serveControl(routes, linkRoute, async (c) => {
     const id = await authorizeSubscription(c, api, "admin");
     const { streams: paths } = await jsonBody(c, streamsInput);
     await authorizeTargets(c, "admin", paths);
     return operate(c, api, { kind: "link", id, paths });
   });
-  serveControl(routes, scope, unlinkRoute, async (c) => {
+  serveControl(routes, unlinkRoute, async (c) => {
     const id = await authorizeSubscription(c, api, "admin");
     return operate(c, api, { kind: "unlink", id, path: parsed(linkedPath, c.req.param("path"), "path") });
   });
@@ -123,12 +123,7 @@ const putRoute: Route = {
   responses: {
     200: { description: "The subscription exists already, with this configuration.", content },
     201: { description: "The subscription was created.", content },
-    ...refusals(
-      "WEBHOOK_URL_REJECTED",
-      "SUBSCRIPTION_ALREADY_EXISTS",
-      "QUOTA_EXCEEDED",
-      "INVALID_OFFSET",
-    ),
+    ...refusals("WEBHOOK_URL_REJECTED", "SUBSCRIPTION_ALREADY_EXISTS", "QUOTA_EXCEEDED", "INVALID_OFFSET"),
   },
 };
 

@@ -2,7 +2,6 @@ import type { Context } from "hono";
 import { assertConfigured } from "../../http/auth/auth.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
-import type { Scope } from "../../http/scope.ts";
 import type { Api } from "../../routing/visit.ts";
 import { authorizeTargets, KnownKeys, operate, serveControl } from "./control-request.ts";
 import { controlRoutes } from "./control-routes.ts";
@@ -10,18 +9,18 @@ import { keysRoute, revokeKeysRoute } from "./docs.ts";
 import { workerRoutes } from "./worker-routes.ts";
 
 /** The reserved control routes of Durable Streams (§6, §7), below `__ds` at a stream root. */
-export function subscriptionRoutes(routes: Routes, api: Api, scope: Scope): void {
+export function subscriptionRoutes(routes: Routes, api: Api): void {
   const known = new KnownKeys(api);
-  serveControl(routes, scope, keysRoute, (c) => jwks(c, known));
-  serveControl(routes, scope, revokeKeysRoute, async (c) => {
+  serveControl(routes, keysRoute, (c) => jwks(c, known));
+  serveControl(routes, revokeKeysRoute, async (c) => {
     // The keys sign for all subscriptions of the cluster.
     await authorizeTargets(c, "admin", [""]);
     const response = await operate(c, api, { kind: "revoke-keys" });
     known.forget(c);
     return response;
   });
-  controlRoutes(routes, api, scope, known);
-  workerRoutes(routes, api, scope, known);
+  controlRoutes(routes, api, known);
+  workerRoutes(routes, api, known);
 }
 
 /**

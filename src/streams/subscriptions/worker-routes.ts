@@ -3,7 +3,7 @@ import { assertConfigured } from "../../http/auth/auth.ts";
 import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
-import { clusterNameIn, type Scope } from "../../http/scope.ts";
+import { clusterNameIn } from "../../http/scope.ts";
 import type { Api } from "../../routing/visit.ts";
 import type { Route } from "../request.ts";
 import {
@@ -21,8 +21,8 @@ import { ackOutput, claimOutput } from "./output.ts";
 import { claimsOf, payerOf } from "./tokens.ts";
 
 /** The routes of workers (Durable Streams §7). All but the claim need the token of the wake. */
-export function workerRoutes(routes: Routes, api: Api, scope: Scope, known: KnownKeys): void {
-  serveControl(routes, scope, claimRoute, async (c) => {
+export function workerRoutes(routes: Routes, api: Api, known: KnownKeys): void {
+  serveControl(routes, claimRoute, async (c) => {
     // Whoever ends a wake decides that its work is done, as with a consumer.
     const id = await authorizeSubscription(c, api, "append");
     const { worker } = await jsonBody(c, claimInput);
@@ -36,9 +36,9 @@ export function workerRoutes(routes: Routes, api: Api, scope: Scope, known: Know
     const progress = { acks: acks ?? [], isDone, isAll: isDone && (acks ?? null) === null };
     return operate(c, api, { kind, ...bearer, ref, ...progress }, payer);
   };
-  serveControl(routes, scope, callbackRoute, (c) => ack(c, "callback"));
-  serveControl(routes, scope, ackRoute, (c) => ack(c, "ack"));
-  serveControl(routes, scope, releaseRoute, async (c) => {
+  serveControl(routes, callbackRoute, (c) => ack(c, "callback"));
+  serveControl(routes, ackRoute, (c) => ack(c, "ack"));
+  serveControl(routes, releaseRoute, async (c) => {
     const { payer, ...bearer } = await bearerIn(c, api, known);
     const { wake_id: wakeId, generation } = await jsonBody(c, wakeInput);
     return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } }, payer);
