@@ -158,6 +158,14 @@ export interface Batch {
   readonly records: Uint8Array;
 }
 
+/**
+ * Adds a batch to a log. A new option goes here, and then into these places:
+ *
+ * 1. its default in `plainAppend` (`state.ts`), and its rule in `decide-append.ts`;
+ * 2. HTTP in `api/logs/append.ts`, and sessions in `sessions/input.ts` and `sessions/appends.ts`;
+ * 3. the client in `client/appending.ts`, and the command line in `cli/commands/append.ts`;
+ * 4. a row in `docs/reference/faces.md`. `npm run reference` writes the rest of the docs.
+ */
 export interface AppendCommand extends Batch {
   readonly kind: "append";
   readonly name: string;
