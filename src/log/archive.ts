@@ -98,7 +98,10 @@ export const folderOfSlot = (slot: number): string => `${slot.toString(16).padSt
 /** The prefix of the names of a log's volumes. */
 export const folderOf = (slot: number, log: LogId): string => `${folderOfSlot(slot)}${padded(log)}/`;
 
-/** The name of a volume's object. It changes with the records, the term and the contents. */
+/**
+ * The name of a volume's object. It changes with the records, the term and the contents. So two leaders never write the same
+ * object, and only the object whose entry is committed counts.
+ */
 export function nameOf(log: LogId, { slot, term, from, until, parts }: Volume): string {
   const numbers = new Float64Array(parts.flatMap(({ length, checksum }) => [length, checksum]));
   const contents = crc32c.buf(new Uint8Array(numbers.buffer)) >>> 0;

@@ -164,7 +164,9 @@ export interface Batch {
  * 1. its default in `plainAppend` (`state.ts`), and its rule in `decide-append.ts`;
  * 2. HTTP in `api/logs/append.ts`, and sessions in `sessions/input.ts` and `sessions/appends.ts`;
  * 3. the client in `client/appending.ts`, and the command line in `cli/commands/append.ts`;
- * 4. a row in `docs/reference/faces.md`. `npm run reference` writes the rest of the docs.
+ * 4. if they need it: the producer (`client/backlog.ts`), the page (`page/logs/append-form.tsx`) and Durable Streams
+ *    (`streams/append-to-stream.ts`). The service binding takes the client's options by itself;
+ * 5. a row in `docs/reference/faces.md`. `npm run reference` writes the rest of the docs.
  */
 export interface AppendCommand extends Batch {
   readonly kind: "append";

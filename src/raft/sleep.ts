@@ -17,7 +17,8 @@ const presentPeers = ({ peers }: Leader): readonly Progress[] =>
 /**
  * Takes the next step towards sleep, or cancels it. The message that announces the last commit puts the followers to sleep.
  * Once all present followers have answered that they are asleep, the leader falls asleep too. This takes a round of its own,
- * so that earlier answers don't count. It begins only if `isHostDone`.
+ * so that earlier answers don't count. The round begins only if `isHostDone`: the node is not archiving,
+ * compacting or notifying.
  */
 export function advanceSleep(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   if (!maySleep(state, leader, now) || (leader.sleepRound === null && !isHostDone)) {
@@ -47,7 +48,7 @@ function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Lea
 }
 
 /**
- * To stay awake for `sleepAfterMs` costs as much as to fall asleep and wake. So a busy leader waits that long for more work.
+ * Staying awake for `sleepAfterMs` (1 s by default) costs as much as falling asleep and waking. So a busy leader waits that long for more work.
  * After work that came alone, it does not wait.
  */
 const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): number =>

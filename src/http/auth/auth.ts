@@ -49,7 +49,7 @@ export function assertAllowed(grant: Grant, action: Action, cluster: string, log
     throw new Problem("forbidden", limitOf(grant, action, cluster, log));
 }
 
-/** A fork shows its source's records, so its maker must be allowed to read them. Throws the problem `forbidden`. */
+/** A fork shows its source's records, so its maker must be allowed to read them too. Throws the problem `forbidden`. */
 export function assertMayFork(c: Context<AppEnv>, grant: Grant, source: string): void {
   assertAllowed(grant, "read", clusterNameIn(c), source);
 }
