@@ -167,6 +167,8 @@ class Lease {
    * Calls `done`, and waits until that is stored. False: another worker has taken over. Throws if the work has ended otherwise.
    */
   async commit(): Promise<boolean> {
+    // A worker that still waits for the lease has no position. To store one would move the consumer back to 0.
+    if (this.#position === undefined) return false;
     this.done();
     try {
       while (this.#unsaved > 0) await within(this.#save(this.#ms), this.signal);

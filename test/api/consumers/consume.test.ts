@@ -52,6 +52,17 @@ it("with commits by hand nothing else is done", async () => {
   expect(await stored()).toEqual({ position: 5, isFree: true });
 });
 
+it("a commit of a worker that still waits for the lease stores nothing", async () => {
+  await other({ position: 6, ...lease(60_000) });
+  const records = worker.consume(10, { commit: "manual" });
+  const iterator = records[Symbol.asyncIterator]();
+  const first = iterator.next();
+  expect(await inTime(api, records.commit())).toBe(false);
+  expect((await inTime(api, first)).value).toMatchObject({ seq: 6 });
+  await iterator.return();
+  expect(await stored()).toEqual({ position: 6, isFree: true });
+});
+
 it("the signal ends a worker that waits for records, and what it did is stored", async () => {
   const stop = new AbortController();
   const seen: number[] = [];
