@@ -1,6 +1,8 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
-import type { NodeId } from "../../src/raft/types.ts";
+import { type NodeId, toIndex } from "../../src/raft/types.ts";
+import { withoutState } from "../../src/storage/sqlite-dead.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
+import { appendTo } from "../storage/fixture.ts";
 import { append, create, page } from "./leader.ts";
 import { Trio } from "./trio.ts";
 
@@ -48,6 +50,20 @@ describe("a damaged row", () => {
     beat(trio);
     expect(rowsOf(trio, id)).toEqual(before);
     expect(scrubbed(trio, id)).toEqual({ damagedRows: 0, repairedRows: 3 });
+  });
+
+  it("is repaired by the next member if the first one has dropped a state from its copy", () => {
+    const trio = filled();
+    trio.ask(1, { kind: "command", command: appendTo("a", { writerSeq: "1" }) });
+    trio.run();
+    beat(trio);
+    const index = toIndex(batches + 3);
+    const [plain] = trio.host(1).storage.rows(index, index, 1, 1).map(withoutState);
+    const update = "UPDATE entries SET kind = 'append', data = ?, checksum = ? WHERE idx = ?";
+    trio.database(1).sql.exec(update, plain?.data ?? null, plain?.checksum ?? null, index);
+    damage(trio, 2, index);
+    beat(trio);
+    expect(scrubbed(trio, 2)).toEqual({ damagedRows: 0, repairedRows: 1 });
   });
 
   it("is repaired soon after a reader has met it", () => {

@@ -133,19 +133,21 @@ export class Scrubber {
       enter(() => {
         const rows =
           answer?.kind === "result" && answer.result.kind === "rows" ? answer.result.entries : null;
-        if (rows === null || !rows.every(isIntact)) this.#askFor(index, others);
-        else this.#settle(index, rows.find((row) => row.index === index) ?? null);
+        const copy = rows?.find((row) => row.index === index) ?? null;
+        if (rows === null || !rows.every(isIntact) || !this.#settle(index, copy)) this.#askFor(index, others);
       }),
     );
   }
 
-  /** Repairs a row with another member's `copy`. Null: that member has removed the row. */
-  #settle(index: Index, copy: Entry | null): void {
+  /** Repairs a row with another member's `copy`, which is null if that member has removed the row. False: the copy does not help. */
+  #settle(index: Index, copy: Entry | null): boolean {
     const isRepaired = copy !== null && this.#parts.storage.repair(copy);
     const isNeedless = copy === null || hasLostRecords(copy);
-    if ((!isRepaired && !isNeedless) || !this.#damaged.delete(index)) return;
+    if (!isRepaired && !isNeedless) return false;
+    if (!this.#damaged.delete(index)) return true;
     if (isRepaired) this.repaired += 1;
     else this.#needless.add(index);
+    return true;
   }
 }
 
