@@ -51,18 +51,8 @@ export function serve<O extends Operation>(
   routes.on(operation.method, operation.path, async (c) => {
     const grant = await grantOf(c, operation);
     const input = await inputOf(c, c.req.param("cluster") === undefined ? operation : named);
-    return handler(c, { ...input, query: withinToken(input.query, grant), grant } as Input<O>);
+    return handler(c, { ...input, grant } as Input<O>);
   });
-}
-
-/** A read may wait for `min_index` only while its token is valid. Otherwise it would get records that came later. */
-function withinToken(query: unknown, grant: Grant | undefined): unknown {
-  const { min_index = 0, timeout_ms = 0 }: { min_index?: number; timeout_ms?: number } = query ?? {};
-  if (min_index === 0 || typeof grant?.expiresAt !== "number") return query;
-  return {
-    ...(query as object),
-    timeout_ms: Math.max(1, Math.min(timeout_ms, grant.expiresAt - Date.now())),
-  };
 }
 
 /** Adds an operation that is served elsewhere to the document. */

@@ -1,7 +1,6 @@
 import { sign } from "hono/jwt";
 import { describe, expect, test, vi } from "vitest";
 import { CLOCK_TOLERANCE_S } from "../../src/http/auth/signed-token.ts";
-import { TransportError } from "../../src/transport/transport-error.ts";
 import { Harness, problem, type Vars } from "../api/harness.ts";
 
 const ADMIN_TOKEN = "an-admin-token";
@@ -232,20 +231,6 @@ describe("a signed token", () => {
     expect(polls).toMatchObject([{ tenant: "a/", query: { waitMs: 3_000 } }, { query: { waitMs: 20_000 } }]);
     expect(polls[1]).not.toHaveProperty("tenant");
   });
-
-  test.each(["/v1/logs/a%2Fx/records", "/v1/logs/a%2Fx"])(
-    "ends the wait of %s for an index with itself",
-    async (path) => {
-      const api = await withLogs();
-      const exp = Math.floor(Date.now() / 1_000) + 20;
-      const headers = await bearer({ prefix: "a/", exp });
-      const asked = vi.spyOn(api.nodes, "ask").mockRejectedValue(new TransportError("lost"));
-      const began = api.now;
-      await api.send("GET", `${path}?min_index=999&timeout_ms=60000`, { headers });
-      expect(asked).toHaveBeenCalled();
-      expect(api.now - began).toBeLessThanOrEqual((20 + CLOCK_TOLERANCE_S) * 1_000);
-    },
-  );
 
   test("of another key, algorithm or of none is refused", async () => {
     const api = await withLogs();

@@ -140,6 +140,7 @@ export class BackupSource {
       const endMin = Math.max(page.index, this.#endMin);
       if (reached === endMin) break;
       page = await this.rowsAfter(reached, { consistency: "local", min_index: endMin });
+      requireOneHistory();
     }
     requireOneHistory();
     yield encodePart({ kind: "end", index: page.index, at: api.world.now() });

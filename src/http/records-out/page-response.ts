@@ -93,6 +93,7 @@ async function* chunksOf(
   while (next < whole.next) {
     const page = await follow(next);
     if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
+    if (page.tail < whole.next) throw new Error("a forced recovery lost records while they were read");
     yield pageBytes(page, format, between);
     next = page.next;
   }

@@ -93,6 +93,31 @@ describe("a backup", () => {
     expect((await backup())[0]).toMatchObject({ kind: "head", recoveryTerm: 9 });
   });
 
+  test("breaks off at once if the survivor of a lost majority has no further rows", async () => {
+    for (let count = 0; count < 3; count++) await api.appendRecords("a", { data: "x".repeat(900_000) });
+    const ask = api.nodes.ask.bind(api.nodes);
+    let pages = 0;
+    vi.spyOn(api.nodes, "ask").mockImplementation(async (address, request, options) => {
+      if (request.kind !== "query" || request.query.kind !== "rows" || ++pages < 2)
+        return ask(address, request, options);
+      if (pages > 2) throw new Error("asked again");
+      const index = toIndex(request.query.after - 1);
+      const answer = {
+        kind: "result",
+        result: { kind: "rows", entries: [], upTo: index, isArchived: false },
+        index,
+      };
+      const members = {
+        members: [{ id: 3, region: "apac" }],
+        configurationIndex: toIndex(1),
+        recoveryTerm: 9,
+      };
+      return { answer, members } as Awaited<ReturnType<typeof ask>>;
+    });
+    const response = await api.request("GET", "/v1/clusters/main/backup");
+    await expect(response.arrayBuffer()).rejects.toThrow("lost entries");
+  });
+
   test("does not go on beyond its end", async () => {
     const beyond = await api.send("GET", "/v1/clusters/main/backup?after=3");
     expect(beyond).toMatchObject(problem(400, "invalid-request", { detail: expect.stringContaining("2") }));
