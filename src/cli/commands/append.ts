@@ -1,4 +1,3 @@
-import { setImmediate } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { type AppendTerms, randomId } from "../../client/appending.ts";
 import { OutcomeUnknownError } from "../../client/errors.ts";
@@ -63,7 +62,12 @@ async function append(
       throw new Failure(
         `${log} stays open: there was no new record, so the condition can't be checked. \`timberline logs close\` closes it without one.`,
       );
-    total = { ...total, closed: (await timberline.log(log).close()).closed };
+    try {
+      total = { ...total, closed: (await timberline.log(log).close()).closed };
+    } catch (error) {
+      if (total.records > 0) say(`Appended ${placeOf(total)}. Only closing the log failed:`);
+      throw error;
+    }
   }
   const seconds = (performance.now() - startedAt) / 1_000;
   await answer(command, total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
@@ -116,11 +120,6 @@ async function appendLive(
   let total = nothing;
   try {
     for await (total of appendBatches(batchesOf(recordsIn(inputs, format, stop.signal), true), target));
-    // Ctrl-C also ends the program that writes the input. That end must not close the log.
-    if (target.close === true) {
-      await setImmediate();
-      stop.signal.throwIfAborted();
-    }
     return total;
   } catch (error) {
     const appended = total === nothing ? "Appended nothing" : `Appended ${placeOf(total)}`;

@@ -61,6 +61,12 @@ export async function countRecords(files: readonly Input[], format: InputFormat)
   return count;
 }
 
+/**
+ * The end of a pipe counts only after this time, ms. Ctrl-C also ends the program that writes into the pipe, and that end can
+ * arrive before the signal. It must not look like the end of a complete input, which would close the log.
+ */
+const endDelayMs = 100;
+
 /** The bytes of an input. What a pipe brings while a batch is under way is gathered for the next batch. */
 function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
   if (input.isFile) return createReadStream(input.name);
@@ -71,5 +77,6 @@ function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
     source.destroy();
     gathering.destroy();
   });
-  return source.pipe(gathering);
+  source.on("end", () => setTimeout(() => gathering.end(), endDelayMs));
+  return source.pipe(gathering, { end: false });
 }
