@@ -125,9 +125,12 @@ export function waitWithin({ ttlSeconds }: Settings, waitMs: number): number {
  */
 const renewalsMax = 8;
 
-/** How long a request that would last `ms` may follow a log, ms. After that its reader asks again. */
+/**
+ * How long a request that would last `ms` may follow a log, ms. It ends soon after its last renewal, so that its reader has
+ * most of the time to live to ask again.
+ */
 export const lastsWithin = (settings: Settings, ms: number): number =>
-  Math.min(ms, renewalsMax * waitWithin(settings, ms));
+  Math.min(ms, Math.round((renewalsMax - 0.8) * waitWithin(settings, ms)));
 
 /** A log, and the committed index as of which this is true. */
 interface Described {

@@ -56,12 +56,15 @@ export async function followByEvents(followed: Followed): Promise<Response> {
   if (webSocket === null) throw new Error("a node took a socket and gave none");
   // A lost reader shows only at the next write, and keeps the log alive until then.
   const silenceMs = waitWithin(page.state, Math.max(shortestBeatMs, followed.query.wait || SILENCE_MS));
+  // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
+  const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
   const stream = eventStream(
     webSocket,
     silenceMs,
     renewals(followed, page.state),
     lastsMs(followed, page.state),
     payers.get(followed.c.req.raw),
+    firstId,
   );
   return new Response(stream, { headers });
 }
@@ -142,8 +145,10 @@ export function eventStream(
   beats: readonly Beat[] = [],
   lastsMs: number | null = null,
   payer?: Payer,
+  firstId: number | null = null,
 ): ReadableStream<Uint8Array> {
-  const relay = new EventRelay(socket, silenceMs, beats, payer);
+  const opening = `retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
+  const relay = new EventRelay(socket, opening, silenceMs, beats, payer);
   if (lastsMs !== null) relay.endAfter(lastsMs);
   return new ReadableStream<Uint8Array>(relay, { highWaterMark: 0 });
 }
@@ -158,10 +163,16 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   /** Credit of the tail that was used and not given back yet, bytes. */
   #taken = 0;
 
-  constructor(socket: NodeSocket, silenceMs: number, beats: readonly Beat[], payer: Payer | undefined) {
+  constructor(
+    socket: NodeSocket,
+    opening: string,
+    silenceMs: number,
+    beats: readonly Beat[],
+    payer: Payer | undefined,
+  ) {
     this.#socket = socket;
     this.#waiting = new UnreadBytes(payer);
-    this.#waiting.add(utf8.encode(`retry: ${reconnectAfterMs}\n\n`));
+    this.#waiting.add(utf8.encode(opening));
     const all = [...beats, { everyMs: silenceMs, run: () => this.#breakSilence() }];
     this.#timers = all.map(({ everyMs, run }) => setInterval(run, everyMs));
     socket.binaryType = "arraybuffer";

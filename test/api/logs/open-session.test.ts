@@ -218,6 +218,16 @@ describe("events", () => {
     expect(await response.text()).toBe("retry: 500\n\nid: 2\n\n");
   });
 
+  test.each([
+    ["tail", 2],
+    ["-1", 1],
+  ])("from %s begin with an id, so that a reader that reconnects skips nothing", async (from, id) => {
+    await api.appendRecords("a", { data: "0" }, { data: "1" });
+    const response = await ask(`?from=${from}`);
+    api.nodes.sockets[0]?.socket.end();
+    expect(await response.text()).toBe(`retry: 500\nid: ${id}\n\n`);
+  });
+
   test("are not opened for a request of headers alone", async () => {
     const { status, headers } = await api.request("HEAD", "/v1/logs/a/records", { headers: events });
     expect([status, headers.get("Content-Type")]).toEqual([200, "text/event-stream"]);
