@@ -56,7 +56,8 @@ export class Producer<In = unknown> implements AsyncDisposable {
    * Appends a record. The promise gives its place, or says why it has none. You may wait for it, or leave the failures to `flush`
    * and `close`. The problem `batch-trimmed` is not a failure: the record was stored, and is trimmed by now. Throws if the
    * producer is closed.
-   * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more.
+   * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more. It does so even
+   * if an earlier record failed: call `flush` first to be sure of them.
    * @example
    * producer.append({ json: { word: "Hello" } });
    * const { seq } = await producer.append({ json: { word: "world" } }, { close: true });

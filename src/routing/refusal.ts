@@ -114,8 +114,8 @@ function explainCondition(refusal: ConditionRefusal): Explained {
   switch (refusal.reason) {
     case "content-type-mismatch": {
       const { contentType: content_type } = refusal;
-      const type = content_type ?? "no media type";
-      return { detail: `The log takes only records of ${type}.`, members: { content_type } };
+      const type = content_type === null ? "no media type" : `the media type ${content_type}`;
+      return { detail: `The log, or the source of the fork, has ${type}.`, members: { content_type } };
     }
     case "writer-sequence-regression": {
       const { writerSeq: writer_seq } = refusal;

@@ -53,7 +53,7 @@ export function createRoute(routes: Routes, api: Api): void {
       operationId: "createLog",
       summary: "Create a log, or set its retention or archive rule",
       description:
-        "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice. With `fork`, an existing log must be this same fork (`log-exists`).",
+        "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice, unless it comes back as a fork. With `fork`, an existing log must be this same fork, and still open (`log-exists`).",
       tags: ["logs"],
       allows: "admin",
       problems: [

@@ -10,7 +10,7 @@ import {
 import { type Moment, theEnd } from "../../backup/moment.ts";
 import type { End } from "../../backup/parts.ts";
 import { stepsOf } from "../../backup/replay.ts";
-import { TimberlineError } from "../../client/errors.ts";
+import { isProblem, TimberlineError } from "../../client/errors.ts";
 import type { Subscription, SubscriptionSettings } from "../../client/subscription.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { isIncomplete } from "../../log/state.ts";
@@ -157,7 +157,8 @@ async function restoreSubscriptions(
     try {
       await make(timberline.subscription(id), configuration, links, byName);
     } catch (error) {
-      if (!(error instanceof TimberlineError && [400, 409].includes(error.problem.status))) throw error;
+      const isInvalid = error instanceof TimberlineError && [400, 409].includes(error.problem.status);
+      if (!isInvalid && !isProblem(error, "quota-exceeded")) throw error;
       refused.push(`${id} (${sentenceOf(error)})`);
     }
   }

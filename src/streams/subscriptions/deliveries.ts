@@ -247,7 +247,7 @@ async function appendWakeEvent(backing: Backing, subscription: Subscription): Pr
   return "failed";
 }
 
-/** A limit is a failure of the delivery, which backs off. Any other problem is a failure of the cluster. */
+/** A limit or an overload is a failure of the delivery, which backs off. Any other problem is a failure of the cluster. */
 function refusalOfLimit(error: unknown) {
   const isLimit = error instanceof Problem && ["quota-exceeded", "too-many-requests"].includes(error.kind);
   if (!isLimit) throw error;
