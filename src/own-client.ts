@@ -13,7 +13,7 @@ export const client: Timberline = new Timberline({
   fetch: (url, init) => serveOwn(new Request(url, init), ownEnv as unknown as Env),
 });
 
-/** Answers a request that may do everything. */
+/** Answers a request, and gives it all permissions. */
 export async function serveOwn(request: Request, env: Env): Promise<Response> {
   return wholeApp.fetch(request, { ...env, mount: { prefix: "", authorize: async () => everything } });
 }

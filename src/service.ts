@@ -14,7 +14,7 @@ export type FollowOptions = Pick<PageOptions, "from" | "waitMs">;
 
 /**
  * The logs of the cluster `main` for the account's other Workers, through a service binding. They need no token, and may do
- * everything. Only the message of an error arrives; it begins with the kind of the problem.
+ * everything. Of an error, only the message reaches the caller; it begins with the kind of the problem.
  */
 export class TimberlineService extends WorkerEntrypoint<Env> {
   /** Serves the whole API. Give the binding's `fetch` to this package's client. */
@@ -59,8 +59,8 @@ export class FollowedLog extends RpcTarget {
   }
 
   /**
-   * The next records; none if nothing came for `waitMs`. Null: the log is closed, and all were given. The wait is limited
-   * because a call goes on after its caller is gone.
+   * The next records; none if nothing came for `waitMs`. Null: the log is closed, and all its records were returned. The wait is
+   * limited because a call goes on after its caller is gone.
    */
   next(): Promise<readonly LogRecord<RemoteJson>[] | null> {
     // Two calls at once must not get the same records.

@@ -3,7 +3,7 @@
  * record. So production only counts it, while tests, the simulator and local clusters stop. Consensus uses `invariant`, which always stops.
  */
 export const softInvariants = {
-  /** How often one was broken in this isolate. */
+  /** How often a soft invariant was broken in this isolate. */
   broken: 0,
   areFatal: false,
 };

@@ -10,7 +10,7 @@ import { startCluster } from "./local/cluster.ts";
 import { variableNames } from "./local/manifest.ts";
 import { bearer, crashNode, currentLeader, moveLeadership } from "./local/requests.ts";
 
-/** What a cluster for tests is like. */
+/** The options of a cluster for tests. */
 export interface StartOptions {
   /** How many nodes the cluster has. One node starts fastest, but then no other node can take over. @default 3 */
   readonly nodes?: 1 | 3 | 5;

@@ -18,16 +18,16 @@ export function createWholeApp(api: Api): LazyApp {
   return app;
 }
 
-/** Options in code. Each wins over its variable. */
+/** Options in code. Each option overrides its variable. */
 export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
   /** Where the nodes of the cluster `main` live: an odd number of location hints. Like the variable `REGIONS`. */
   readonly regions?: readonly Region[];
   /** Web origins whose pages may use the API, or `*` for all. Like the variable `CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
   /**
-   * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401. It
-   * replaces the tokens. It gets the request as it came, but without cookies if a page of another origin sent it. It must not
-   * read the body. If it throws, nothing happens, and the answer is 500.
+   * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401.
+   * This function replaces the tokens. It gets the request as it came, but without cookies if a page of another origin sent it.
+   * It must not read the body. If it throws, nothing happens, and the answer is 500.
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }
@@ -47,7 +47,7 @@ export function timberline<Bindings extends object = Cloudflare.Env>({
   return mounted(wholeApp, options);
 }
 
-/** The longest path that leads to the API, characters. A node stores it with each socket, and has little room there. */
+/** The longest path that leads to the API, characters. A node stores it with each socket, where there is little room. */
 const prefixLengthMax = 1_000;
 
 /** Makes an app a part of another app, under any path. */
@@ -74,7 +74,7 @@ export function mounted<Bindings extends object>(
 function patternOf(c: Context): string {
   const { req } = c;
   if (c instanceof Context) return routePath(c);
-  // Hono 4 has it in the request.
+  // Hono 4 has the pattern in the request.
   if (Reflect.has(req, "routePath")) return String(Reflect.get(req, "routePath"));
   // Each copy of Hono 5 keeps the matches under a symbol of its own, which `routePath` of another copy does not know.
   const [key = ""] = Object.getOwnPropertySymbols(Object.getPrototypeOf(req));

@@ -70,14 +70,14 @@ const otherRoutes: readonly (readonly [readonly string[], () => Promise<Add>])[]
   [[], async () => (await import("./logs/open-session.ts")).describeMessages],
 ];
 
-/** The native HTTP API. Other faces add their routes to it. */
+/** The native HTTP API. The Durable Streams API adds its routes to this app. */
 export function createApp(api: Api): LazyApp {
   const app = new LazyApp({ getPath: pathBelowMount, router: new FaceRouter() });
   const nativeRules = crossOrigin(app, nativeFace);
   const { admit } = new Admission(api.world);
   const shared: MiddlewareHandler<AppEnv> = (c, next) => {
     c.set("admit", admit);
-    // The Durable Streams face has rules of its own.
+    // The Durable Streams API has CORS rules of its own.
     return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
   };
   app.use(logRequests, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
@@ -102,7 +102,7 @@ function pathBelowMount(request: Request, options?: { readonly env?: object }): 
 /** The longest path that gets a hint, characters. No route has a longer path. */
 const pathLengthMax = 2_000;
 
-/** The problem for an unknown path, with a similar one as a hint, or for a method that the path does not accept. */
+/** The problem for an unknown path, with a similar path as a hint, or for a method that the path does not accept. */
 function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): Problem {
   const { path, method } = c.req;
   const prefix = prefixOf(c.env);

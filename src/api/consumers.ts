@@ -297,7 +297,7 @@ export function deleteConsumerRoute(routes: Routes, api: Api): void {
       throw refusalProblem({ reason: "version-mismatch", version: present }, name);
     const version = await released(at, name, consumer, holder, document);
     const deletion = { kind: "document", name, value: null, expectedVersion: version } as const;
-    // This request has changed the consumer itself, by the release. That change must not overtake it.
+    // If this request has released the lease, that change must not get its own deletion refused as `overtaken`.
     const call = version === present ? at.call : { ...at.call, beganAt: null };
     await carryOut({ ...at, call }, { ...deletion, key: document.key });
     return c.body(null, 204);
@@ -305,8 +305,8 @@ export function deleteConsumerRoute(routes: Routes, api: Api): void {
 }
 
 /**
- * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells whether a lease
- * is in force, and a deletion does not check that. A release does: the leader allows it only to the holder.
+ * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells whether a lease is in
+ * force, and a deletion does not check the lease. A release checks it: the leader allows a release only to the holder.
  */
 async function released(
   at: Visit,
@@ -319,7 +319,7 @@ async function released(
   if (lease === null) return version;
   const release = { kind: "consumer", name, consumer, position: null, holder, leaseMs: 0 } as const;
   const outcome = await carryOut(at, { ...release, expectedVersion: version });
-  // Another client has deleted it meanwhile.
+  // Another client has deleted the consumer meanwhile.
   if (outcome.consumer === null) throw consumerNotFound(name, consumer);
   return outcome.consumer.version;
 }
@@ -332,7 +332,7 @@ async function consumerDocuments(
   options: Consistency,
 ): Promise<readonly Document[]> {
   const { index } = await describeLog(visit, name, options, false);
-  // The first answer was as fresh as asked for, and this one is not older.
+  // The first answer had the requested consistency, and `min_index` keeps the second answer from being older.
   const later = { consistency: "local", min_index: index } as const;
   const answer = await ask(visit, { kind: "documents", name, ...asked }, later);
   return found(answer, name).documents;

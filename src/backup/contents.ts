@@ -14,7 +14,7 @@ import {
 import { isLate, type Moment } from "./moment.ts";
 import { BackupError, type End, type Head, type LogRow, logRowsOf, type Part } from "./parts.ts";
 
-/** A log as a backup has it. */
+/** A log as it is found in a backup. */
 export interface FoundLog {
   readonly id: LogId;
   readonly name: string;
@@ -27,8 +27,8 @@ export interface FoundLog {
   readonly timestamp: number;
   /** Whether the log changed after the moment. */
   readonly isCut: boolean;
-  /** The producer of the batch without records that sealed the log. */
-  readonly sealedBy: ProducerTuple | null;
+  /** The producer of the batch without records that closed the log. */
+  readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
   /** The records that come from its archive, in order. */
@@ -41,7 +41,7 @@ interface Span {
   readonly until: number;
 }
 
-/** What a backup has at a moment, without records. */
+/** The contents of a backup at a moment, without the records. */
 export interface Contents {
   readonly head: Head;
   readonly end: End;
@@ -85,7 +85,7 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
 }
 
 /**
- * The newest life of each name. The parts of a backup are read at different times, so the first ones may have rows of earlier
+ * The newest life of each name. The parts of a backup are read at different times, so the first parts may have rows of earlier
  * lives.
  */
 function newestOf(lives: Iterable<Life>): Map<string, Life> {
@@ -95,7 +95,7 @@ function newestOf(lives: Iterable<Life>): Map<string, Life> {
   return newest;
 }
 
-/** Gathers the rows of one life. They come in their order, except for archived ones. */
+/** Gathers the rows of one life. The rows come in order, except for archived rows. */
 class Life {
   readonly id: LogId;
   name: string | null = null;
@@ -109,7 +109,7 @@ class Life {
   /** Where the first row after the moment begins. */
   #next = Number.POSITIVE_INFINITY;
   #timestamp = 0;
-  #sealedBy: ProducerTuple | null = null;
+  #closedBy: ProducerTuple | null = null;
   readonly #archived: { from: number; until: number }[] = [];
 
   constructor(id: LogId) {
@@ -127,7 +127,7 @@ class Life {
     this.name = entry.name;
     this.#state = entry.state;
     this.#deleted = entry.kind === "delete";
-    if (entry.kind === "alter" && entry.batch === null) this.#sealedBy = entry.producer ?? this.#sealedBy;
+    if (entry.kind === "alter" && entry.batch === null) this.#closedBy = entry.producer ?? this.#closedBy;
   }
 
   /** Adds an archived row. Only its records count, because the row of their volume has a newer state. */
@@ -143,7 +143,7 @@ class Life {
   /** Returns where the records of an entry end. */
   #place(entry: LogEntry, late: boolean): number {
     const end = entry.start + (batchOf(entry)?.count ?? 0);
-    // Earlier rows may be gone, so a late row also shows where the log continued.
+    // The rows before the moment may be gone. Then the start of a late row shows where the log ended at the moment.
     if (late) this.#next = Math.min(this.#next, entry.start);
     else this.#end = Math.max(this.#end ?? 0, end);
     if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
@@ -171,7 +171,7 @@ class Life {
     if (isLate({ timestamp: state.createdAt }, id, until)) return null;
     const tail = toSeq(this.#end ?? this.#next);
     const facts = { deleted: this.#deleted, isCut: this.#next < Number.POSITIVE_INFINITY };
-    const rest = { sealedBy: this.#sealedBy, consumers: this.#consumers, archived: this.#archived };
+    const rest = { closedBy: this.#closedBy, consumers: this.#consumers, archived: this.#archived };
     return { id, name, state, tail, timestamp: this.#timestamp, ...facts, ...rest };
   }
 }
@@ -186,16 +186,16 @@ export interface Target {
   readonly archived: readonly Span[];
 }
 
-/** The records of one life that a target gets, `until` exclusive. */
+/** The records that a target gets from one life, `until` exclusive. */
 export interface Source {
   readonly target: Target;
   readonly from: number;
   readonly until: number;
-  /** Whether another log has appended the records. Then the target does not know their producers. */
+  /** Whether the records were appended to a fork's source. Then the target does not know their producers. */
   readonly isInherited: boolean;
 }
 
-/** What is restored, and from where. `sources` is by the life that has the records. */
+/** What is restored, and from where. The key of `sources` is the life that has the records. */
 export interface Selection {
   readonly targets: readonly Target[];
   readonly sources: ReadonlyMap<LogId, Source>;

@@ -21,7 +21,7 @@ export interface Destination {
 
 /** Follows the progress of a download. */
 interface DownloadWatch {
-  /** `done` entries of about `total` are there. */
+  /** `done` of about `total` entries are downloaded. */
   onProgress?(done: number, total: number): void;
   /** Called when the answer broke off, before the cluster is asked again. */
   onLost?(error: unknown): Promise<void>;
@@ -35,8 +35,8 @@ interface Received {
 }
 
 /**
- * Downloads a backup to its end, even if connections are lost. `connection` leads to `main`. Throws `BackupError`, what
- * `destination` throws, and `TimberlineError` if the cluster refuses, or can't be reached.
+ * Downloads a backup to its end, even if connections are lost. `connection` leads to `main`. Throws `BackupError` and the errors
+ * of `destination`. Throws `TimberlineError` if the cluster refuses or can't be reached.
  */
 export async function download(
   connection: Connection,
@@ -65,8 +65,8 @@ export async function download(
 }
 
 /**
- * The next parts, as far as they come. Throws only if it makes no sense to ask again. `isKnown`: the cluster has answered
- * before this.
+ * The next parts, until the answer ends or breaks off. Throws only if it makes no sense to ask again. `isKnown`: the cluster has
+ * answered an earlier attempt.
  */
 async function* received(
   connection: Connection,

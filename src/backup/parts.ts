@@ -12,9 +12,9 @@ const backupVersion = 1;
 const mark = "timberline-backup";
 
 /**
- * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). This version writes and reads
- * lists of one. A group is a head, rows in their order with the archived ones between them, and an end with its moment and
- * its range. Each is a frame.
+ * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). This version writes and reads lists
+ * of one. A group begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
+ * range of slots. Each part is one frame.
  */
 export type Part = Head | Rows | Archived | End;
 
@@ -22,11 +22,11 @@ export interface Head {
   readonly kind: "head";
   readonly cluster: string;
   /**
-   * When the cluster was first backed up, ms since the epoch. It tells clusters of one name apart. 0: it was too full to note
-   * it.
+   * When the cluster was first backed up, ms since the epoch. It tells clusters of one name apart. 0: the cluster was too full to
+   * store this time.
    */
   readonly since: number;
-  /** The term of the cluster's last forced recovery, which can lose rows that a part has already. 0: there was none. */
+  /** The term of the cluster's last forced recovery; 0: there was none. A recovery can lose rows that are already backed up. */
   readonly recoveryTerm: number;
 }
 
@@ -34,7 +34,7 @@ export interface Head {
 export const isSameBackup = (a: Head, b: Head): boolean =>
   a.cluster === b.cluster && a.since === b.since && a.recoveryTerm === b.recoveryTerm;
 
-/** All live rows in (after, upTo], and maybe some that later ones replace. */
+/** All live rows in (after, upTo], and maybe some rows that later rows replace. */
 interface Rows {
   readonly kind: "rows";
   readonly after: Index;
@@ -42,13 +42,13 @@ interface Rows {
   readonly entries: readonly Entry[];
 }
 
-/** Batches of one log that are in its archive. The row that says so comes after them. */
+/** Batches of one log that are in its archive. The row of their volume comes after them. */
 interface Archived {
   readonly kind: "archived";
   readonly entries: readonly Entry[];
 }
 
-/** The end of a backup. Its rows are the cluster as of `index`. `at` is that time, ms since the epoch. */
+/** The end of a backup. Its rows are the cluster as of `index`. `at` is the time of that state, ms since the epoch. */
 export interface End {
   readonly kind: "end";
   readonly index: Index;
@@ -72,7 +72,7 @@ export class BackupError extends Error {
   }
 }
 
-/** A part as `partsOf` reads it. */
+/** Encodes a part, for `partsOf` to read. */
 export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
   return frame(pack(fieldsOf(part)));
 }
@@ -223,7 +223,7 @@ function toLogRow({ index, data }: Entry): LogRow {
 /** The payload's length and a checksum, 4 bytes each, big-endian. */
 const headBytes = 8;
 
-/** The largest payload, bytes. It exceeds any part, and keeps a reader from waiting for a damaged length. */
+/** The largest payload, bytes. No part is this large. The limit keeps a reader from waiting if a length is damaged. */
 const payloadBytesMax = 8 * 1_048_576;
 
 /** CRC-32C over the length and the payload. */
@@ -284,7 +284,7 @@ export class Pieces {
     this.length += piece.length;
   }
 
-  /** The next `size` bytes; null, and nothing is taken, if there are fewer. */
+  /** Takes the next `size` bytes. If there are fewer, it takes nothing and returns null. */
   take(size: number): Uint8Array | null {
     if (this.length < size) return null;
     const taken = new Uint8Array(size);

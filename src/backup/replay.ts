@@ -28,9 +28,9 @@ export interface ReplayOptions {
 
 /**
  * The steps that restore logs from a backup. `read` begins to read the backup. Each log gets its records in order, and a fork
- * begins once its source has the shared ones. Archived records can come after newer ones. So a row that comes too early is
- * left out, and the backup is read again. All logs are finished at the end, because a source may then lose records that its
- * forks need.
+ * begins once its source has the shared records. Archived records can come after newer ones. So a row that comes too early is
+ * left out, and the backup is read again. Logs are finished only at the end, because finishing a source may remove records that
+ * its forks need.
  */
 export async function* stepsOf(
   read: () => AsyncIterable<Part>,
@@ -53,9 +53,9 @@ class Replay {
   readonly #options: ReplayOptions;
   /** The logs that have begun, with their ends. */
   readonly #tails = new Map<LogId, Seq>();
-  /** How many batches have found their place. */
+  /** How many batches were added to their logs. */
   taken = 0;
-  /** Where the first row begins that this reading has left out, by log. */
+  /** For each log: the start of the first row that was left out in this pass over the backup. */
   readonly #leftOut = new Map<LogId, Seq>();
 
   constructor({ sources }: Selection, options: ReplayOptions) {
@@ -81,11 +81,11 @@ class Replay {
     const { id, timestamp: now } = target.log;
     const end = toSeq(start + count);
     const inArchive = isArchived(target, start, end);
-    // The nodes had forgotten such a producer at the backup's moment, and it may have begun again.
+    // At the backup's moment, the nodes had forgotten the producer of such an old batch. The producer may have begun again.
     const isOld = end <= target.state.earliest && entry.timestamp < now - PRODUCER_MEMORY_MS;
     const isForgotten = source.isInherited || isOld;
     const producer = isForgotten ? null : producerOf(entry);
-    // Without records, a batch is there only for its producer, and the archive may have it whole.
+    // A batch without records matters only for its producer. The archive may have the same batch with its records.
     if (end <= this.#tailOf(target) || (records.length === 0 && (producer === null || inArchive))) return;
     if (!this.#mayReach(target, start)) {
       this.#leftOut.set(id, toSeq(Math.min(start, this.#leftOut.get(id) ?? start)));
@@ -138,7 +138,7 @@ class Replay {
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
     const { fencingToken, archive } = state;
     const rest = { closed, closedBy, writerSeq, fencingToken, retention, archive, ttlSeconds, expiresAt };
-    const producer = isCut ? null : log.sealedBy;
+    const producer = isCut ? null : log.closedBy;
     const last = { tail, state: { earliest, ...rest }, timestamp, producer, deleted };
     yield this.#step(target, { kind: "finish", ...last });
   }
@@ -151,7 +151,7 @@ class Replay {
     const createdAt = Math.min(target.state.createdAt, firstAt);
     const source = this.#sourceOf(target);
     if (source !== undefined) {
-      // The source had these records, even if they are trimmed since.
+      // The source had these records, even if they have been trimmed since.
       yield* this.#begin(source, source.state.createdAt);
       yield* this.#skip(source, start);
     }

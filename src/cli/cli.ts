@@ -4,7 +4,7 @@ import { exitCodeOf, exitCodes, sentenceOf } from "./failure.ts";
 import { say } from "./output.ts";
 import { makeProgram } from "./program.ts";
 
-// EPIPE: a reader such as `head` has seen enough. Any other error is a failure, for example of a full disk.
+// EPIPE: a reader such as `head` has seen enough. Any other error, such as a full disk, is a failure.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code === "EPIPE") process.exit(exitCodes.done);
   say(error.message);

@@ -51,8 +51,8 @@ const passing: readonly Problem["kind"][] = [
 ];
 
 /**
- * Tells the user once per outage that the command tries again. It waits for the second attempt, because a write that may have
- * happened is not always sent again. If too few nodes answer, it says so after the first attempt.
+ * Tells the user once per outage that the command tries again. The message comes only after the second attempt, because a write
+ * that may have happened is not always sent again. If too few nodes answer, the message comes after the first attempt.
  */
 function tellTrouble(look: () => Promise<ClusterStatus>): (attempt: Attempt) => void {
   let isTold = false;
@@ -67,7 +67,7 @@ function tellTrouble(look: () => Promise<ClusterStatus>): (attempt: Attempt) => 
   };
   return ({ error, attempt }) => {
     const repeated = attempt === 1 ? undefined : before;
-    // A command ends at a limit of the account. Only a tail or a consumer goes on, with new requests.
+    // A limit of the account ends a command. Only a tail or a consumer goes on, with new requests.
     limited = isProblem(error, "account-limit") ? limited + 1 : 0;
     if (limited === 2) say(`${sentenceOf(error)} Trying again.`);
     before = error;
@@ -96,19 +96,19 @@ export function targetOf({ url, cluster, context }: GlobalOptions): Target {
   const chosen = given === undefined ? chosenContext(context) : undefined;
   const fromEnvironment = process.env.TIMBERLINE_TOKEN || undefined;
   return {
-    // Only a request needs a cluster that runs.
+    // A getter, because `localUrl` throws for a stopped cluster, and not every command needs the address.
     get url() {
       return given ?? chosen?.url ?? localUrl();
     },
     cluster: cluster ?? chosen?.cluster ?? "main",
-    // A context's token is for its address alone.
+    // A context's token is sent only to that context's address.
     token: context === undefined ? (fromEnvironment ?? chosen?.token) : (chosen?.token ?? fromEnvironment),
   };
 }
 
 /**
  * The address of the cluster that `timberline dev` runs for this project; without such a cluster, the usual local address. Throws
- * `Failure` if the cluster is stopped, because another one may have its address by now.
+ * `Failure` if the cluster is stopped, because another cluster may have its address by now.
  */
 function localUrl(): string {
   for (const folder of new Set([process.cwd(), projectFolder()])) {
@@ -150,7 +150,7 @@ export interface Contexts {
   readonly contexts: Readonly<Record<string, Context>>;
 }
 
-/** Where contexts are kept, as other programs keep their settings. */
+/** The file of the contexts, in the usual folder for settings. */
 function contextsFile(): string {
   const settings = process.env.XDG_CONFIG_HOME || join(homedir(), ".config");
   return join(settings, "timberline", "config.json");

@@ -1,7 +1,7 @@
 import { optionsFrom } from "../node/options.ts";
 import { objectGb } from "../strict/rules.ts";
 
-/** A steady load: appends of one record at equal distances. */
+/** A steady load: appends of one record each, at equal intervals. */
 export interface Load {
   readonly appendsPerS: number;
   /** Clients that follow the log over WebSockets, spread over the nodes. */
@@ -11,7 +11,7 @@ export interface Load {
   readonly roundTripMs: number;
 }
 
-/** The rows of an entry: its own, one in the index of logs, and one in the index of producers. */
+/** The rows of an entry: the entry itself, one in the index of logs, and one in the index of producers. */
 export const rowsOfEntry = 3;
 
 /** How long an object works on a request, apart from the calls that it waits for, s. */
@@ -23,7 +23,7 @@ const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = optionsFrom({});
 export function workOf(load: Load): Work {
   const { appendsPerS, nodes, roundTripMs } = load;
   const { requests, rows, calls } = 1_000 / appendsPerS > sleepAfterMs ? asleepBetween(load) : awake(load);
-  // Calls at the same time overlap, and an object never works more than all the time.
+  // Concurrent calls overlap, so the leader waits at most one second in each second.
   const waitedS = nodes === 1 ? 0 : Math.min(1, (calls * roundTripMs) / 1_000);
   return {
     requests,
@@ -42,14 +42,15 @@ interface Rates {
 /** The rates if each append wakes the cluster. Each node writes a mark when it falls asleep again. */
 function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
   const followers = nodes - 1;
-  // A majority has the entry first. Readers there hear of the commit before the others have answered.
+  // A follower with readers gets an extra message about the commit, if it is among the first majority that has the entry.
   const told = Math.min(readersAtFollowers(nodes, readers), Math.floor(nodes / 2));
   const requests = appendsPerS * (1 + 2 * followers + told);
   return { requests, rows: appendsPerS * nodes, calls: 2 * appendsPerS };
 }
 
 /**
- * The rates of an awake cluster. Alarms ring for heartbeats and elections, mostly with nothing to do. Setting one writes a row.
+ * The rates of an awake cluster. Alarms ring for heartbeats and elections, mostly with nothing to do. Setting an alarm writes a
+ * row.
  */
 function awake({ appendsPerS, nodes, readers }: Load): Rates {
   const followers = nodes - 1;
@@ -68,7 +69,7 @@ const readersAtFollowers = (nodes: number, readers: number): number => Math.min(
 
 /** The work of a cluster that Cloudflare bills. */
 export interface Work {
-  /** Requests to objects, and alarms that rang. 20 WebSocket messages count as one. */
+  /** Requests to objects, and alarms that rang. 20 WebSocket messages count as one request. */
   readonly requests: number;
   /** Rows written, with index rows and each alarm that was set. */
   readonly rows: number;
@@ -99,6 +100,6 @@ export const prices = {
 export const priceOf = ({ included, each }: Price, amount: number): number =>
   Math.max(0, amount - included) * each;
 
-/** The price of work if nothing were included, $. */
+/** The price of work, without the amounts that the plan includes, $. */
 export const fullPriceOf = ({ requests, rows, activeS }: Work): number =>
   requests * prices.requests.each + rows * prices.rows.each + activeS * prices.activeS.each;

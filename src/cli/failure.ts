@@ -11,7 +11,7 @@ export const exitCodes = {
   refused: 3,
   /** A write may have happened, or may still happen. */
   unknown: 4,
-  /** 128 and the number of SIGINT, as shells have it. */
+  /** 128 plus the number of SIGINT, as in shells. */
   interrupted: 130,
 } as const;
 

@@ -57,7 +57,7 @@ export function instant(text: string): number {
   );
 }
 
-/** Reads a text that must not be empty. A shell variable that is not set gives an empty one. */
+/** Reads a text that must not be empty. A shell variable that is not set gives an empty text. */
 export function name(text: string): string {
   if (text !== "") return text;
   throw new InvalidArgumentError("It is empty.");
@@ -74,7 +74,7 @@ export function position(text: string): Position {
 }
 
 /**
- * Reads a secret from the standard input if that is asked for, or else from the environment. An argument would be visible to
+ * Reads a secret from the standard input if `isInput`, or else from the environment. A secret in an argument would be visible to
  * other users of the machine, and would stay in the shell's history.
  */
 export async function secretFrom(

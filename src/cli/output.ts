@@ -22,8 +22,9 @@ export async function write(chunk: string | Uint8Array): Promise<void> {
 }
 
 /**
- * Ends the program when nobody reads its output any more, even if it has nothing to write. Node notices that only when it writes,
- * but GNU `tail` watches its output. Without GNU `tail`, the next record ends the program.
+ * Ends the program when nobody reads its output any more, even if it has nothing to write. Node notices a closed pipe only when
+ * it writes. So this starts GNU `tail` on the same pipe, because `tail` notices without writing. Without GNU `tail`, the next
+ * record ends the program.
  */
 export function endWithReader(): void {
   if (!fstatSync(process.stdout.fd).isFIFO()) return;
@@ -37,7 +38,7 @@ export function endWithReader(): void {
 
 /**
  * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list. Otherwise `text`
- * formats it. Strangers may have written the strings in the value, so `text` gets them made `visible`.
+ * formats it. Strangers may have written the strings in the value, so they pass through `visible` before `text` gets them.
  */
 export async function answer<T>(command: Command, value: T, text: (value: T) => string): Promise<void> {
   const lines = isJson(command)
@@ -98,7 +99,7 @@ export function onInterrupt(handler: () => void): () => void {
 /** Runs work that the same command can continue later. If Ctrl-C ends the program meanwhile, it tells the user so. */
 export async function resumable<T>(body: () => Promise<T>): Promise<T> {
   const leave = (): void => {
-    // The terminal is still in the line of the progress.
+    // The cursor is still in the line of the progress bar.
     if (process.stderr.isTTY) say("");
     say("Interrupted. Run the same command again to go on.");
     process.exit(exitCodes.interrupted);

@@ -7,7 +7,7 @@ import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
 const ROOT = resolve(fileURLToPath(new URL("../..", import.meta.url)));
 const TEMPLATE = join(ROOT, "templates/project");
 
-/** Writes a project that deploys into a directory. Throws, and writes nothing, if one of its files exists. */
+/** Writes a project, ready to deploy, into a directory. Throws, and writes nothing, if one of its files exists. */
 export function makeProject(directory: string): void {
   const { version, devDependencies } = manifest();
   const isPacked = !isFromRegistry();
@@ -19,7 +19,7 @@ export function makeProject(directory: string): void {
     compatibilityDate,
   };
   const files = readdirSync(TEMPLATE).map((name) => ({
-    // npm leaves a .gitignore out of a package, so it has another name there.
+    // npm leaves a .gitignore out of a package, so the template calls it _gitignore.
     path: join(directory, name.replace(/^_/, ".")),
     text: filled(readFileSync(join(TEMPLATE, name), "utf8"), values),
   }));
@@ -31,7 +31,7 @@ export function makeProject(directory: string): void {
   if (isPacked) pack(directory);
 }
 
-/** The text with a value in place of each `{{name}}`, which may be in a string of JSON. */
+/** Replaces each `{{name}}` with its value. Values are escaped, because they may stand inside a JSON string. */
 function filled(text: string, values: Readonly<Record<string, string>>): string {
   return Object.entries(values).reduce(
     (done, [name, value]) => done.replaceAll(`{{${name}}}`, () => JSON.stringify(value).slice(1, -1)),
@@ -39,7 +39,7 @@ function filled(text: string, values: Readonly<Record<string, string>>): string 
   );
 }
 
-/** The directory's name, as far as Cloudflare allows it for a Worker. */
+/** The directory's name, changed into a name that Cloudflare allows for a Worker. */
 function workerName(directory: string): string {
   const words = basename(resolve(directory))
     .toLowerCase()
@@ -53,9 +53,9 @@ interface Installed {
 }
 
 /**
- * Packs this package into the project's directory, for a package that did not come from a registry. A link to its folder would
- * use that folder's dependencies, and a Worker with two copies of Hono does not type-check. Nothing is built, because programs
- * may be using the current build.
+ * Packs this package into the project's directory. This is needed if it did not come from a registry. A link to the package's
+ * folder would use that folder's dependencies, and a Worker with two copies of Hono does not type-check. Nothing is built,
+ * because programs may be using the current build.
  */
 function pack(directory: string): void {
   const env = { ...process.env, npm_config_pack_destination: resolve(directory) };

@@ -17,7 +17,7 @@ export interface AppendOptions {
   readonly close?: boolean | undefined;
   /**
    * A name for this batch: visible ASCII without commas. If the log has a batch of this name, nothing is stored, and the answer
-   * is that batch's place (`duplicate`). Give one if your program may repeat the call, for example after a crash. The log knows
+   * is that batch's place (`duplicate`). Give an id if your program may repeat the call, for example after a crash. The log knows
    * the name as long as it has the records, archived ones too, and for at least seven days.
    * @default only the client's own retries are recognized
    */
@@ -26,17 +26,17 @@ export interface AppendOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The options of an append that the server gets as they are. */
+/** The options of an append that are passed on to the server unchanged. */
 export type AppendTerms = Omit<AppendOptions, "id" | "signal">;
 
-/** The API's name for each term. The type check asks for the name of a new one. */
+/** The API's name for each of these options. The type check fails if a new option has no name here. */
 const apiNames: Readonly<Record<keyof AppendTerms, string>> = {
   expectedSeq: "expected_seq",
   fencingToken: "fencing_token",
   close: "close",
 };
 
-/** The terms under the names of the API: for the query of a request, and for a message of a session. */
+/** These options under the names of the API: for the query of a request, and for a message of a session. */
 export function apiTerms(terms: AppendTerms): Query {
   return Object.fromEntries(
     Object.entries(apiNames).map(([name, api]) => [api, terms[name as keyof AppendTerms]]),
@@ -69,8 +69,8 @@ interface Sending extends AppendTerms, Pick<Call, "history" | "signal"> {
 }
 
 /**
- * Appends a batch as a whole, exactly once. Each record is a JSON text. Creates the log if this name never had one. A deleted log
- * stays deleted, because this may be the retry of an append to it.
+ * Appends a batch as a whole, exactly once. Each record is a JSON text. Creates the log if no log ever had this name. A deleted
+ * log stays deleted, because this may be the retry of an append to it.
  */
 export async function appendBatch(
   connection: Connection,
@@ -84,7 +84,7 @@ export async function appendBatch(
   try {
     return await send();
   } catch (error) {
-    // The log was created meanwhile, maybe by another first append. No attempt was stored, so a new one may be.
+    // The log was created meanwhile, maybe by another first append. No attempt was stored, so it is safe to send again.
     if (isProblem(error, "overtaken")) return send();
     const isMissing = isProblem(error, "log-not-found") && error.problem.deleted !== true;
     // If the producer has stored batches, they were lost with the log. A new log would hide that.
@@ -134,7 +134,7 @@ async function sendBatch(
   };
   const appended = await connection.request(call, ({ text }) => {
     const answer = JSON.parse(text) as Appended;
-    // Another program may answer everything with some JSON, and has stored nothing.
+    // The address may lead to another program, which answers with some JSON but has stored nothing.
     if (!Number.isSafeInteger(answer.end)) throw new TypeError("It says nothing of an append.");
     return answer;
   });
@@ -150,8 +150,8 @@ export interface ProducerBatch {
 }
 
 /**
- * The producers that make single appends to one log happen exactly once. An append has a producer for itself while it is under
- * way, and then leaves it to the next append. So the pool grows to the highest number of appends at the same time.
+ * The producers that make single appends to one log happen exactly once. Each append uses one producer alone, and returns it to
+ * the pool afterwards. So the pool grows to the highest number of appends that were under way at the same time.
  */
 export class ProducerPool {
   /** The producers without an append under way, each with the number of its next batch. */
@@ -170,7 +170,7 @@ export class ProducerPool {
         this.#free = [];
         return this.run(append);
       }
-      // If this batch may be stored, the log would take the next batch with its number for a retry.
+      // If this batch may have been stored, its number is not used again: the log would treat the next batch as a retry.
       if (!history.isUncertain) this.#free.push({ id, seq });
       throw error;
     }

@@ -16,8 +16,8 @@ export interface Gathering {
    */
   readonly batchBytes?: number;
   /**
-   * The most records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record takes no other record with it,
-   * but costs a write of its own.
+   * The most records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record makes no other record fail, but
+   * each record costs a write.
    * @default 1_000
    */
   readonly batchRecords?: number;
@@ -27,9 +27,9 @@ export interface Gathering {
 const bytesMax = 1_048_576;
 const recordsMax = 1_000;
 
-/** The memory that a record takes beside its text, roughly, bytes. */
+/** The memory that a record takes in addition to its text, roughly, bytes. */
 const recordCost = 200;
-/** The memory at which the backlog is full, bytes. It is more than a session has under way. */
+/** The memory at which the backlog is full, bytes. It is more than a session can have under way. */
 const memoryMax = 6_000_000;
 
 const notAscii = /[^\0-\x7f]/;
@@ -61,7 +61,7 @@ export class Backlog {
     return this.#memory >= memoryMax;
   }
 
-  /** Adds a record, a JSON text. */
+  /** Adds a record, given as a JSON text. */
   add(record: string, closesLog: boolean): Promise<Place> {
     const bytes = notAscii.test(record) ? utf8.encode(record).length : record.length;
     const batch = this.#batchFor(bytes);
@@ -73,7 +73,7 @@ export class Backlog {
     return place;
   }
 
-  /** The last batch waits for no more records. */
+  /** Makes the last batch ready now, without waiting for more records. */
   hurry(): void {
     this.#stopWaiting();
     const last = this.batches.at(-1);
@@ -82,12 +82,12 @@ export class Backlog {
     this.#wake();
   }
 
-  /** The first batch is stored. */
+  /** Removes the first batch, which has been stored. */
   pass(appended: Appended): void {
     this.#shift()?.pass(appended);
   }
 
-  /** The first batch has failed, or its place is not known. */
+  /** Removes the first batch, which has failed or whose place is not known. */
   fail(error: unknown): void {
     this.#shift()?.fail(error);
   }
@@ -170,7 +170,7 @@ export class Batch {
     return place;
   }
 
-  /** Takes no more records, and returns all as JSON, with commas between them. */
+  /** Returns the JSON of all records, with commas between them. After this the batch takes no more records. */
   seal(): string {
     this.#sealed ??= this.#records.join(",");
     this.#records = [];
@@ -187,7 +187,7 @@ export class Batch {
     this.#reject(error);
   }
 
-  /** Waits until the batch has passed or failed. */
+  /** Waits until the batch is stored or has failed. */
   async settled(): Promise<void> {
     await this.#stored.catch(() => {});
   }
@@ -197,13 +197,13 @@ export class Batch {
 export interface Identity extends Pick<AppendTerms, "fencingToken"> {
   /**
    * The producer's name: at most 255 visible ASCII characters, without a comma. A new producer ends the earlier one of the same
-   * name in this log. Give one if a program that was thought dead must not write any more.
+   * name in this log. Give a name to stop the writes of an earlier program that seems dead but may still run.
    * @default a random name
    */
   readonly name?: string | undefined;
   /**
-   * Counts the producers of this name: it must be higher than the epoch of the one before. Give one if you count your runs, or
-   * don't trust the clocks.
+   * Counts the producers of this name: it must be higher than the previous producer's epoch. Give an epoch if you count your
+   * runs, or don't trust the clocks.
    * @default Date.now()
    */
   readonly epoch?: number | undefined;
@@ -220,7 +220,7 @@ export interface Identity extends Pick<AppendTerms, "fencingToken"> {
  */
 const epochsEach = 1_000;
 
-/** Numbers the batches of a producer that have no outcome yet: 0 is the first of them. */
+/** Numbers a producer's batches that have no outcome yet. In the methods, `at` 0 means the first of these batches. */
 export class Numbering {
   readonly #identity: Identity;
   readonly #id: string;
@@ -242,14 +242,14 @@ export class Numbering {
     return { id: this.#id, epoch: this.#epoch, seq: this.#seq + at };
   }
 
-  /** The terms of a batch. Only the first batch that is stored has an expected place: the others follow it. */
+  /** The append options of a batch. `expectedSeq` applies only until a batch is stored: the other batches follow that one. */
   terms(at: number, { closesLog }: Batch): AppendTerms {
     const { expectedSeq, fencingToken } = this.#identity;
     const isFirst = at === 0 && !this.#hasStored;
     return { fencingToken, expectedSeq: isFirst ? expectedSeq : undefined, close: closesLog || undefined };
   }
 
-  /** The first batch is stored. */
+  /** Call this when the first batch is stored. */
   advance(): void {
     this.#seq += 1;
     this.#hasStored = true;
@@ -262,8 +262,8 @@ export class Numbering {
   }
 
   /**
-   * Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead. That is so if even a producer that
-   * begins now would get a lower epoch.
+   * Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead. This is the case if even a producer
+   * that begins now would get a lower epoch.
    */
   isOfPredecessor(epoch: number): boolean {
     const newest = (Date.now() + 1) * epochsEach;

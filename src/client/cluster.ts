@@ -10,7 +10,7 @@ export interface MembersChange {
   readonly remove?: readonly number[];
   /**
    * Change only if this is the status's `configuration.index`. Otherwise the problem `stale-configuration` has the current one.
-   * Give it if you can: only then is the change sent again after a lost answer.
+   * Give it if you can: without it, the client does not send the change again after a lost answer.
    * @default no condition
    */
   readonly expectedIndex?: number;
@@ -18,7 +18,7 @@ export interface MembersChange {
 
 /** The members after the first step of a change. */
 export interface MembersChanged {
-  /** While its state is not `stable`, the next steps follow by themselves, and show in the status. */
+  /** While its state is not `stable`, the next steps follow automatically. The status shows them. */
   readonly configuration: ClusterConfiguration;
   /** The numbers of the new nodes. */
   readonly added: readonly number[];
@@ -68,7 +68,7 @@ export class Cluster {
   }
 
   /**
-   * Deletes the cluster with all its logs. It can be taken back until `erasedAt`. Its name is not used again.
+   * Deletes the cluster with all its logs. `undelete` can bring it back until `erasedAt`. Its name is not used again.
    * @param options `confirm`: the name of the cluster, again
    * @example await client.cluster("eu").delete({ confirm: "eu" });
    */
@@ -78,7 +78,7 @@ export class Cluster {
   }
 
   /**
-   * Takes the cluster back after it was deleted, with all that it had.
+   * Brings a deleted cluster back, with all its data.
    * @example await client.cluster("eu").undelete();
    */
   undelete(options: Signalled = {}): Promise<ClusterDescription> {
@@ -103,7 +103,7 @@ export class Cluster {
   }
 
   /**
-   * The tenants that have stored limits or subscriptions, and the busiest ones of each node, by prefix.
+   * The tenants that have stored limits or subscriptions, and the busiest tenants of each node, sorted by prefix.
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
   tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
@@ -123,7 +123,7 @@ export class Cluster {
   }
 
   /**
-   * Replaces the stored limits of all tokens whose prefixes begin with `prefix`. `{}` lifts them.
+   * Replaces the stored limits of all tokens whose prefixes begin with `prefix`. `{}` removes the limits.
    * @example await cluster.limit("acme/", { bytes: 1e9, appendsPerSecond: 100 });
    */
   limit(prefix: string, limits: Partial<Limits>, { signal }: Signalled = {}): Promise<Limits> {
@@ -186,7 +186,7 @@ export class Cluster {
 
 /** What a tenant may use. Null: no such limit. See docs/guides/tenants.md. */
 export interface Limits {
-  /** Batches of records. The appends of one second may come at once. */
+  /** Each batch counts as one append. All appends of one second may come in a burst. */
   readonly appendsPerSecond: number | null;
   /** Records that can still be read, and 1 KiB for each log and each consumer. */
   readonly bytes: number | null;
@@ -200,7 +200,7 @@ export interface Limits {
 export interface Tenant {
   /** Empty: the tokens for all logs. */
   readonly prefix: string;
-  /** The stored limits of exactly this prefix. The limits of a shorter prefix and the limits in a token hold too. */
+  /** The stored limits of exactly this prefix. The limits of a shorter prefix and the limits in a token also apply. */
   readonly limits: Limits;
   /** Logs whose names begin with the prefix. */
   readonly logs: number;
@@ -219,7 +219,7 @@ export interface Tenant {
     readonly workMs: number;
     /** Its requests under way. */
     readonly requests: number;
-    /** Its work that waits because it has used its share of a node's time. */
+    /** Its work that waits because the tenant has used up its share of a node's time. */
     readonly waiting: number;
     /** Its WebSockets and event streams. */
     readonly sockets: number;

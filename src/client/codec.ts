@@ -78,7 +78,7 @@ export class Codec<In, Out> {
   }
 }
 
-/** Decodes pages that are not empty. A reader gets all records before one that does not fit the schema. */
+/** Decodes pages, and skips empty ones. If a record does not fit the schema, the reader first gets all records before it. */
 export async function* decodedPages<Out>(
   codec: Pick<Codec<never, Out>, "decode">,
   pages: AsyncIterable<readonly WireRecord[]>,
@@ -130,7 +130,7 @@ function checked<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null):
   throw new TimberlineError({ kind: "invalid-value", status: 0, detail, seq, issues });
 }
 
-/** The most characters that one call may take as arguments in all runtimes. */
+/** The most arguments in one call of `String.fromCharCode`. All runtimes allow this many. */
 const pieceLength = 8_192;
 
 /** Base64 (RFC 4648 §4). */

@@ -13,13 +13,13 @@ import { backoffMs, pause, within } from "./pause.ts";
 
 /** How long an attempt waits for an answer to begin, ms: longer than the server tries to find a leader. */
 const attemptMs = 15_000;
-/** The slowest upload, bytes per ms. The server allows the same pace for its largest body. */
+/** The slowest upload that an attempt waits for, bytes per ms. The server allows the same pace for its largest body. */
 const uploadPace = 32;
 const retryForMs = 60_000;
 
 /**
- * Keeps Next.js from caching each `GET`. Workers with an old compatibility date refuse the option `cache`, and their requests
- * lack the property.
+ * Keeps Next.js from caching each `GET`. Workers with an old compatibility date refuse the option `cache`, and their `Request`
+ * has no property `cache`.
  */
 const freshAnswers: RequestInit = "cache" in Request.prototype ? { cache: "no-store" } : {};
 
@@ -41,9 +41,9 @@ export interface Call {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array<ArrayBuffer>;
   readonly signal?: AbortSignal | undefined;
-  /** Whether the request has the same effect twice as once. Then it can be sent again after a lost answer. */
+  /** Whether sending the request twice has the same effect as sending it once. Then it can be sent again after a lost answer. */
   readonly isRepeatable?: boolean;
-  /** What earlier attempts of a write leave open. The connection keeps it up to date. */
+  /** Whether an earlier attempt of this write may have happened. The connection keeps it up to date. */
   readonly history?: History | undefined;
   /** How long the server may wait before it answers, ms. */
   readonly waitMs?: number;
@@ -90,14 +90,14 @@ export class Connection {
     return this.#root + path + (search && `?${search}`);
   }
 
-  /** The JSON of the answer; undefined: it has none. Throws as `request` does. */
+  /** The JSON of the answer; undefined: the body is empty. Throws as `request` does. */
   json<T>(call: Call): Promise<T> {
     return this.request(call, ({ text }) => (text === "" ? undefined : JSON.parse(text)) as T);
   }
 
   /**
-   * What `read` makes of the answer. Throws `TimberlineError`, `OutcomeUnknownError` if a write may have happened, and
-   * the reason of the signal.
+   * Sends a request, and returns the answer as `read` parses it. Throws `TimberlineError` or the signal's reason. If a write may
+   * have happened, the error is an `OutcomeUnknownError`.
    */
   async request<T>(call: Call, read: (answer: Answer) => T): Promise<T> {
     const { history = { isUncertain: false }, signal } = call;
@@ -124,7 +124,7 @@ export class Connection {
     };
   }
 
-  /** Sends a request once, and returns the answer as it is. Rejects if there is none. */
+  /** Sends a request once, and returns the answer as it is. Rejects if no answer comes. */
   async send({ path, query }: Call, request: RequestInit, signal: AbortSignal): Promise<Response> {
     const { fetch: send = (url, init) => fetch(url, init) } = this.options;
     return within(Promise.resolve(send(this.url(path, query), { ...request, signal })), signal);
@@ -163,7 +163,7 @@ export class Connection {
     }
   }
 
-  /** Whether to ask the token function for a new token. It is asked once, because the refused token may just be old. */
+  /** Whether to ask the token function for a new token. The refused token may just be old, so each request asks once. */
   #mayRefresh({ kind }: Problem, refused: string | undefined): boolean {
     return kind === "unauthorized" && typeof this.options.token === "function" && refused === undefined;
   }

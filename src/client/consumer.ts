@@ -9,7 +9,8 @@ export interface ConsumerState {
   /** Grows with each write, also when a lease is taken. */
   readonly version: number;
   /**
-   * The worker that has the lease, and its end on the leader's clock, ms since the epoch. An expired lease may still be shown.
+   * The worker that has the lease, and when the lease ends by the leader's clock, ms since the epoch. An expired lease may still
+   * be shown.
    */
   readonly lease: { readonly holder: string; readonly until: number } | null;
 }
@@ -36,7 +37,7 @@ export class Consumer {
   }
 
   /**
-   * The consumer's position, and the worker that has it.
+   * The consumer's position, and the worker that has the lease.
    * @example const { position, lease } = await consumer.get();
    */
   get(options: Signalled = {}): Promise<ConsumerState> {
@@ -44,8 +45,8 @@ export class Consumer {
   }
 
   /**
-   * Makes the work go on at this record, which may be an earlier one. Creates the consumer if there is none. Refused while a
-   * worker has it (`lease-held`).
+   * Moves the consumer forward or back to this record. Creates the consumer if it does not exist. Refused while a worker has the
+   * lease (`lease-held`).
    * @example await consumer.move(0);
    */
   move(position: number, options: Signalled = {}): Promise<ConsumerState> {
@@ -53,7 +54,7 @@ export class Consumer {
   }
 
   /**
-   * Deletes the stored position. Refused while a worker has it (`lease-held`).
+   * Deletes the stored position. Refused while a worker has the lease (`lease-held`).
    * @example await consumer.delete();
    */
   delete(options: Signalled = {}): Promise<void> {

@@ -6,14 +6,15 @@ import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
 import { type Duration, toMs } from "./options.ts";
 import { backoffMs, pause, within } from "./pause.ts";
 
-/** The shortest lease, ms. A shorter one could be over before its answer comes. */
+/** The shortest lease, ms. A shorter lease could end before the server's answer arrives. */
 const leaseMsMin = 1_000;
 
 /** How a worker shares a consumer with others. */
 export interface ConsumeOptions {
   /**
-   * How long other workers wait after this one has died: a second or longer. The lease is prolonged while this worker lives,
-   * however long a record takes. That needs about three writes per lease, so choose minutes if records are rare.
+   * How long other workers wait after this worker has died. It must be at least a second. The lease is prolonged while this
+   * worker lives, however long a record takes. Prolonging needs about three writes in this time, so choose minutes if records are
+   * rare.
    * @default "30s"
    */
   readonly lease?: Duration;
@@ -22,7 +23,7 @@ export interface ConsumeOptions {
    * @default a record is done when the next one is asked for
    */
   readonly commit?: "manual";
-  /** Ends the work: what was done is stored, and the loop throws the signal's reason. @default none */
+  /** Ends the work: the position is stored, and the loop throws the signal's reason. @default none */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -65,8 +66,8 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 
   /**
-   * Stores that the current record and all before it are done. False: another worker has taken over, and gets the records after
-   * the last stored position.
+   * Stores that the current record and all earlier ones are done. False: another worker has taken over, and gets the records
+   * after the last stored position.
    * @example
    * const records = log.consume("export", { commit: "manual" });
    * for await (const { seq } of records) if (seq % 100 === 99) await records.commit();
@@ -91,12 +92,12 @@ const unsavedMax = 1_000;
 /** How long the end of the work may wait for an answer, ms. */
 const endMs = 5_000;
 
-/** Why a lease has ended if there was no fault. */
+/** The abort reason of a lease that has ended without a fault. */
 const takenOver = new Error("Another worker has taken the lease.");
 
 /**
- * A worker's lease on a consumer, and how far its work is. Each write names the version that the write before made. So no write
- * takes effect after another worker's write, however late it arrives.
+ * A worker's lease on a consumer, and how far its work is. Each write expects the version that the previous write returned. So no
+ * write takes effect after another worker's write, however late it arrives.
  */
 class Lease {
   /** Aborted when the work must stop: with the reason of the worker's own signal, with `takenOver`, or with a problem. */
@@ -109,7 +110,7 @@ class Lease {
   #version = 0;
   /**
    * When the lease ends unless it is prolonged, by a clock that goes on while the machine sleeps. The server counts from the
-   * arrival of the request, so the lease ends later there.
+   * arrival of the request, so on the server the lease ends later.
    */
   #until = 0;
   /** One after the current record. */
@@ -127,8 +128,8 @@ class Lease {
   }
 
   /**
-   * Waits until no other worker has the lease, and takes it. Returns the first record that is not done. Throws if there is no
-   * answer, unless the consumer has answered before (`isKnown`).
+   * Waits until no other worker has the lease, and takes it. Returns the first record that is not done. If the server does not
+   * answer, this throws. But if it has answered before (`isKnown`), this keeps trying.
    */
   async take(isKnown: boolean): Promise<number> {
     for (let mayWait = isKnown; ; mayWait = true) {
@@ -138,7 +139,7 @@ class Lease {
         this.#timer = setInterval(() => this.#keep(), Math.min(saveMs, this.#ms / 6));
         return position;
       } catch (error) {
-        // The lease may still have been taken. Then it is given back at the end.
+        // The write may have taken the lease despite the error. So `end` must give it back.
         if (this.signal.aborted || !isRefusal(error)) this.#until = Date.now() + this.#ms;
         this.signal.throwIfAborted();
         const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
@@ -179,7 +180,7 @@ class Lease {
     }
   }
 
-  /** Stores what is done, and gives the lease back, unless it has ended. */
+  /** Stores the position and gives the lease back, unless the lease has ended. */
   async end(): Promise<void> {
     clearInterval(this.#timer ?? 0);
     const leftMs = Math.min(this.#until - Date.now(), endMs);
@@ -222,7 +223,7 @@ class Lease {
     }
   }
 
-  /** Finds out whether an earlier write has taken effect, or another worker has come in between. */
+  /** Finds out whether an earlier write has taken effect, or another worker has taken the lease. */
   async #look(signal: AbortSignal): Promise<void> {
     const { version, lease } = await this.#consumer.get({ signal });
     if (lease?.holder !== this.#holder) this.#ended.abort(takenOver);

@@ -31,7 +31,7 @@ interface DeliveryOptions {
  * outcome is known. The next session sends all others again, under the same numbers.
  *
  * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored, and the later batches
- * get numbers of a new epoch. The log then refuses what the network still holds of the old epoch.
+ * get numbers of a new epoch. The log then refuses any batch of the old epoch that arrives late.
  */
 export class Delivery {
   readonly #options: DeliveryOptions;
@@ -107,7 +107,7 @@ export class Delivery {
     }
   }
 
-  /** The first batch is stored. */
+  /** Called when the first batch is stored. */
   #stored(appended: Appended): void {
     const { backlog, home, numbering } = this.#options;
     home.connection.saw(appended.index);
@@ -115,7 +115,7 @@ export class Delivery {
     backlog.pass(appended);
   }
 
-  /** The first batch was refused. Throws the problem if that ends the producer. */
+  /** Handles a refusal of the first batch. Throws the error if it ends the producer. */
   #refused(error: TimberlineError): void {
     const { backlog, numbering, failed } = this.#options;
     if (isProblem(error, "batch-trimmed")) {
@@ -167,7 +167,7 @@ type SessionAnswer =
 /** The most bytes under way. More is not faster, and other clients of the cluster need room too. */
 const windowBytes = 2_097_152;
 
-/** Room for what a message has beside the records' bytes, characters. */
+/** Room for the parts of a message other than its records, characters. */
 const envelopeLength = 4_096;
 
 /** How long a session may take to begin, ms: meanwhile nothing is appended. */
@@ -182,7 +182,7 @@ interface AppendSessionOptions {
   readonly log: string;
   readonly backlog: Backlog;
   readonly numbering: Numbering;
-  /** Takes the answer to the first batch, and removes it from the backlog. */
+  /** Takes the answer to the first batch, and removes that batch from the backlog. */
   readonly stored: (appended: Appended) => void;
 }
 
@@ -197,7 +197,7 @@ class AppendSession {
     this.#options = options;
   }
 
-  /** Runs the session to its end, and marks the batches that may be stored without an answer. False: it never began. */
+  /** Runs the session to its end, and marks the sent batches without an answer as uncertain. False: it never began. */
   async run(): Promise<boolean> {
     const { socket, backlog, stored } = this.#options;
     const watch = this.#watch();
@@ -253,8 +253,8 @@ class AppendSession {
   }
 
   /**
-   * Throws if the log had a batch before it was first sent: then another producer wrote it. Only a session can tell, because over
-   * HTTP the server may have tried twice.
+   * Throws if a batch is a duplicate although it was sent only once: then another producer wrote it. Only a session can detect
+   * this, because over HTTP the server may have tried twice.
    */
   #assertOwn({ duplicate }: Appended): void {
     const { backlog, numbering } = this.#options;

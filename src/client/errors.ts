@@ -3,7 +3,7 @@ import type { ProblemName } from "../http/problem-table.ts";
 import type { RefusalCode } from "../streams/subscriptions/refusal.ts";
 import type { AccountLimit, ClusterConfiguration } from "./cluster-status.ts";
 
-/** A request failed. `problem.kind` says why; with a `switch` over it, TypeScript knows the facts of each. */
+/** A request failed. `problem.kind` says why. In a `switch` over it, TypeScript knows the fields of each kind. */
 export class TimberlineError extends Error {
   override readonly name: string = "TimberlineError";
   /** What went wrong, and the facts about it. */
@@ -16,8 +16,8 @@ export class TimberlineError extends Error {
 }
 
 /**
- * A write may have happened, or may still happen. `cause` is the last answer, or why there was none. The client has already tried
- * again as long as that was safe.
+ * A write may have happened, or may still happen. `cause` is the last answer, or the reason why no answer came. The client has
+ * already tried again as long as that was safe.
  */
 export class OutcomeUnknownError extends TimberlineError {
   override readonly name = "OutcomeUnknownError";
@@ -29,7 +29,7 @@ export class OutcomeUnknownError extends TimberlineError {
 }
 
 /**
- * Whether an error is one of these problems. TypeScript then knows its facts.
+ * Whether an error is one of these problems. TypeScript then knows the problem's fields.
  * @example if (isProblem(error, "sequence-mismatch")) console.log("the log goes on at", error.problem.tail);
  */
 export function isProblem<Kind extends Problem["kind"]>(
@@ -55,7 +55,7 @@ export function problemIn(body: unknown, status: number): Problem | null {
   return { ...(camelCased(rest) as object), kind, status, detail } as Problem;
 }
 
-/** The refusal in an answer about subscriptions, which has the form of the Durable Streams protocol; null: there is none. */
+/** The refusal in an answer about subscriptions; null: there is none. Such answers follow the Durable Streams protocol. */
 export function refusalIn(body: unknown, status: number): Problem | null {
   const { code, message, ...facts } = Object(Object(body).error) as Readonly<Record<string, unknown>>;
   if (typeof code !== "string") return null;
@@ -68,9 +68,9 @@ interface Configured {
   readonly configuration: ClusterConfiguration;
 }
 
-/** The facts that a problem has beside `status` and `detail`. */
+/** The fields that a problem has in addition to `status` and `detail`. */
 interface Facts {
-  /** `deleted`: a log had this name before. Only the answers to writes tell it. */
+  /** `deleted`: a log had this name before. Only answers to writes have this field. */
   "log-not-found": { readonly deleted?: true };
   "account-limit": { readonly accountLimit: AccountLimit };
   /** `accountLimit`: the limit that cut the write off. An `OutcomeUnknownError` has this problem in its `cause`. */
@@ -106,7 +106,7 @@ interface Facts {
   "cluster-size": { readonly membersMax: number };
   /** `currentHolder` is the worker that has the wake. */
   "already-claimed": { readonly currentHolder: string | null; readonly generation: number };
-  /** `seq` is the place of the record that was read; null: the value was to be appended. */
+  /** `seq` is the place of the record that was read; null: the value was given to an append. */
   "invalid-value": { readonly seq: number | null; readonly issues: readonly StandardSchemaV1.Issue[] };
 }
 

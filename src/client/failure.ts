@@ -8,10 +8,10 @@ export interface Failure {
   readonly retryAfterMs: number;
 }
 
-/** The pause after a limit of the account, ms. Such a limit lasts for hours, so by default no attempt follows. */
+/** The pause after a limit of the account, ms. Such a limit lasts for hours. With the default `retryForMs`, no retry follows. */
 const limitPauseMs = 60_000;
 
-/** The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error says nothing. */
+/** The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error does not. */
 export function failureIn(answer: Answer, path: string): Failure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
@@ -27,9 +27,7 @@ export function failureIn(answer: Answer, path: string): Failure {
   return { fate, error: new TimberlineError(problem), retryAfterMs: isLimit ? limitPauseMs : retryAfterMs };
 }
 
-/**
- * The problem for Cloudflare's error 1027, which comes in place of the Worker's answer once the free plan's requests are used up.
- */
+/** The problem for error 1027. Cloudflare sends it instead of the Worker's answer once the free plan's requests are used up. */
 export function workerLimitIn({ status, text }: Pick<Answer, "status" | "text">): Problem | null {
   if (status !== 429 || !/error\D*1027\b/i.test(text)) return null;
   const detail =
@@ -50,7 +48,7 @@ export function unread(answer: Answer, cause: unknown, isKnown: boolean): Failur
   };
 }
 
-/** The failure if no answer came. If nothing could be sent, another attempt follows only if the address `isKnown`. */
+/** The failure if no answer came. If nothing could be sent, another attempt follows only if `isKnown` (see `unread`). */
 export function unanswered(url: string, cause: unknown, isKnown: boolean): Failure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";
   return { fate, error: unreachable(url, cause), retryAfterMs: 0 };
@@ -93,7 +91,7 @@ function reasonOf(error: unknown): string {
 /** The codes of errors that come before there is a connection, or while its certificate is checked. */
 const early = new RegExp(`^(ECONNREFUSED|ENOTFOUND|UND_ERR_CONNECT_TIMEOUT|${noTls}|UNABLE_TO_.*|.*CERT.*)$`);
 
-/** Whether there was no connection, so that nothing was sent. Only Node and Bun tell. */
+/** Whether there was no connection, so that nothing was sent. Only Node and Bun report this. */
 function wasNotSent(error: unknown): boolean {
   const { code, syscall, cause } = Object(error);
   const isEarly = early.test(code) || syscall === "connect" || syscall === "getaddrinfo";
@@ -112,8 +110,8 @@ export interface Answer {
 const silenceMs = 15_000;
 
 /**
- * Takes the answer to a request, however slowly it comes. It must begin within `patienceMs`. Rejects if there is none, and
- * with the signal's reason.
+ * Sends a request and reads the whole answer, even a slow one. The answer must begin within `patienceMs`. Rejects if no answer
+ * comes, or with the signal's reason.
  */
 export async function answerTo(
   send: (signal: AbortSignal) => Promise<Response>,
@@ -155,14 +153,14 @@ export async function* piecesOf(
   }
 }
 
-/** Whether this answer to a write leaves open if it happened. */
+/** Whether a write may have happened although it got this problem. */
 export function leavesOpen({ kind }: Pick<Problem, "kind">): boolean {
   return kind === "outcome-unknown" || kind === "internal";
 }
 
 /**
- * Whether this refusal also settles earlier attempts that got no answer. The log would have recognized a stored batch of the
- * producer. And a log only grows, so these attempts can't be stored later.
+ * Whether this refusal also settles earlier attempts that got no answer. If one of them had been stored, the log would have
+ * recognized the batch. They also can't be stored later, because a log only grows.
  */
 export function isConclusive(error: unknown): boolean {
   if (!(error instanceof TimberlineError)) return false;

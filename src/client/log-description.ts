@@ -16,13 +16,13 @@ export interface LogDescription {
   readonly retention: Retention;
   /** Which records move to the archive. */
   readonly archive: ArchiveRule;
-  /** Its own records before this one are in the archive, unless they were trimmed. */
+  /** The log's own records before this sequence number are in the archive, unless they were trimmed. */
   readonly archived: number;
   /** The media type of all records; null: any. */
   readonly contentType: string | null;
   /** The log is deleted when it was not used for this long, s; null: never. */
   readonly ttlS: number | null;
-  /** The log is deleted then, ms since the epoch; null: never. */
+  /** When the log is deleted, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
   /** The log that it was forked from. The records before `until` are the source's. */
   readonly fork: { readonly source: string; readonly until: number } | null;
@@ -42,32 +42,32 @@ export interface LogCreated extends LogDescription {
 
 /** Settings of a new log. */
 export interface LogSettings {
-  /** Which records the log keeps. It is also set if the log exists. A bound that is not given is removed. */
+  /** Which records the log keeps. This also changes a log that exists. A bound that is not given is removed. */
   readonly retention?: Partial<Retention>;
-  /** Which records move to the archive. It is also set if the log exists. */
+  /** Which records move to the archive. This also changes a log that exists. */
   readonly archive?: Partial<ArchiveRule>;
   /** The media type of all records. A log of `application/json` accepts only JSON values. */
   readonly contentType?: string;
   /** The log is deleted when it was neither read nor written for this long, s. */
   readonly ttlS?: number;
-  /** The log is deleted then, ms since the epoch. */
+  /** When the log is deleted, ms since the epoch. */
   readonly expiresAt?: number;
 }
 
 /** Which records a log keeps. Null: no such bound. */
 export interface Retention {
-  /** Older records are trimmed, ms. */
+  /** Records older than this are trimmed, ms. */
   readonly ageMs: number | null;
-  /** The stored bytes that are kept, at least. */
+  /** At least this many stored bytes are kept. */
   readonly bytes: number | null;
   /** The number of records that are kept. */
   readonly records: number | null;
 }
 
-/** Which records move to the archive, if the cluster has one. If both are null, the cluster's default holds. */
+/** Which records move to the archive, if the cluster has one. If both are null, the cluster's default applies. */
 export interface ArchiveRule {
   /** The newest records stay, up to this number of stored bytes. */
   readonly afterBytes: number | null;
-  /** Older records move, ms. */
+  /** Records older than this move, ms. */
   readonly afterAgeMs: number | null;
 }

@@ -99,8 +99,8 @@ export class Log<In = unknown, Out = In> {
 
   /**
    * Follows the log: gives its records from `from` on, and then each new one. It reconnects as often as needed, and ends when the
-   * log is closed. Throws if the log is deleted (`log-not-found`), its next records are `trimmed`, or the token does not allow
-   * it.
+   * log is closed. Throws if the log is deleted (`log-not-found`), if its next records are `trimmed`, or if the token may not
+   * read the log.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options: TailOptions = {}): Records<Out> {
@@ -188,8 +188,8 @@ export class Log<In = unknown, Out = In> {
 
   /**
    * The records that the consumer `name` has not done yet, for one `for await`. Only one worker of a consumer gets records. When
-   * it ends or dies, another one goes on. A record is done when the next one is asked for, and comes again if the loop ends
-   * before. Throws the problem that ends the work, such as `trimmed`, or the signal's reason.
+   * that worker ends or dies, another one takes over. A record is done when the loop asks for the next one. If the loop ends
+   * before that, the record comes again. Throws the problem that ends the work, such as `trimmed`, or the signal's reason.
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
@@ -205,7 +205,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * All consumers of the log, by name.
+   * All consumers of the log, sorted by name.
    * @example for await (const { name, position } of log.consumers()) console.log(name, position);
    */
   consumers({
@@ -238,8 +238,8 @@ export class Log<In = unknown, Out = In> {
 
 /** Which records a fork begins with. */
 export interface ForkOptions {
-  /** The fork has the records before this sequence number; without it, all that there are. */
+  /** The fork has the records before this sequence number. By default it has all current records. */
   readonly until?: number;
-  /** Aborts the request. The fork may be made all the same. */
+  /** Aborts the request. The fork may still be made. */
   readonly signal?: AbortSignal | undefined;
 }

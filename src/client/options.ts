@@ -1,7 +1,7 @@
 /**
  * A bearer token, or a function that gives one. The client keeps the function's token until it is about to expire (the claim
- * `exp` of a signed token). So one client is for one user. If the server refuses a token, the function is called with that token.
- * If the function throws, the request fails with that error, but a tail that has begun tries again.
+ * `exp` of a signed token). So don't share a client between users. If the server refuses a token, the function is called again,
+ * with the refused token. If the function throws, the request fails with that error, but a tail that has begun tries again.
  */
 export type TokenSource = string | ((refused?: string) => string | Promise<string>);
 
@@ -30,16 +30,16 @@ export interface TimberlineOptions {
   /** The name of the cluster. @default "main" */
   readonly cluster?: string | undefined;
   /**
-   * How long a request is tried again if that is safe, ms. Keep it above 10,000, so that a request outlasts an election. With
-   * less, more writes end in an `OutcomeUnknownError`.
+   * How long the client retries a request, if retries are safe, ms. Keep it above 10,000, so that a request outlasts an election.
+   * With less, more writes end in an `OutcomeUnknownError`.
    *
    * Without this option, an address that has never answered as Timberline counts as wrong. A request to it fails at once if
-   * another program answers, or if nothing could be sent (Node and Bun tell that).
+   * another program answers, or if nothing could be sent (only Node and Bun report this).
    * @default 60_000
    */
   readonly retryForMs?: number;
   /**
-   * Whether an append creates a missing log, which needs a token with the action `admin`. With `false` the append fails with
+   * Whether an append creates a missing log. Creating needs a token with the action `admin`. With `false` the append fails with
    * `log-not-found`, so a mistyped name is noticed.
    * @default true
    */
@@ -49,8 +49,8 @@ export interface TimberlineOptions {
   /** Called after each attempt of a request. @default none */
   readonly onAttempt?: (attempt: Attempt) => void;
   /**
-   * Sends the requests, for example through a service binding. With it, tails and producers use no WebSocket unless `WebSocket`
-   * is given too.
+   * Sends the requests, for example through a service binding. With this option, tails and producers use no WebSocket unless
+   * `WebSocket` is given too.
    * @default the global fetch
    */
   readonly fetch?: (url: string, init: RequestInit) => Response | Promise<Response>;

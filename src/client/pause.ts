@@ -24,7 +24,7 @@ export function within<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T>
   });
 }
 
-/** The callbacks that wait for one signal, behind one listener. */
+/** The callbacks that wait for one signal. They share one listener. */
 class Stops {
   readonly #signal: AbortSignal;
   readonly #all = new Set<() => void>();

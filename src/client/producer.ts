@@ -32,7 +32,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
   /** Ends the session when all is done. */
   readonly #done = new AbortController();
   #isClosed = false;
-  /** The first failure since the last report. */
+  /** The first failure that `flush` has not thrown yet. */
   #failure: { readonly error: unknown } | null = null;
 
   constructor(
@@ -53,9 +53,9 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Appends a record. The promise gives its place, or says why it has none. You may wait for it, or leave the failures to `flush`
-   * and `close`. The problem `batch-trimmed` is not a failure: the record was stored, and is trimmed by now. Throws if the
-   * producer is closed.
+   * Appends a record. The promise resolves with the record's place, or rejects with the reason. You may await it, or leave the
+   * failures to `flush` and `close`. The problem `batch-trimmed` is not a failure: the record was stored, and is trimmed by now.
+   * Throws if the producer is closed.
    * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more. It does so even
    * if an earlier record failed: call `flush` first to be sure of them.
    * @example

@@ -17,8 +17,8 @@ export interface ReadOptions {
   readonly until?: number;
   /**
    * `linearizable` sees every append that was acknowledged before. `local` sees what the nearest node has, which saves a round
-   * trip between regions but may miss the newest appends. It always sees what this client has appended or read, except through a
-   * tail.
+   * trip between regions but may miss the newest appends. `local` always sees what this client has appended or read, except for
+   * records that the client got through a tail.
    * @default "linearizable"
    */
   readonly consistency?: "linearizable" | "local";
@@ -94,7 +94,7 @@ export function linesPage(connection: Connection, path: string, options: PageOpt
   );
 }
 
-/** All records as lines, page by page. `limit` counts for each page. */
+/** All records as lines, page by page. `limit` applies to each page. */
 export function readLines(
   connection: Connection,
   path: string,
@@ -136,7 +136,7 @@ export async function* readRecords(
     yield records;
 }
 
-/** Pages up to `until`, but not beyond the tail that the log has when the reading begins. `pageAt` asks for one. */
+/** Pages up to `until`, but not beyond the tail that the log has when the reading begins. `pageAt` asks for one page. */
 async function* readPages<Options extends ReadOptions, Found extends Pick<Page, "next" | "tail">>(
   options: Options,
   pageAt: (options: Options) => Promise<Found>,
@@ -158,7 +158,7 @@ export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
   readonly #begin: Pages<Json>;
   readonly #signal: AbortSignal | undefined;
 
-  /** `signal` is the reader's own, and also ends the records. */
+  /** `signal` comes from the caller. Its abort also ends the reading. */
   constructor(begin: Pages<Json>, signal?: AbortSignal) {
     this.#begin = begin;
     this.#signal = signal;

@@ -2,13 +2,13 @@ import { toBase64Url } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
-/** The sub-protocol of sessions and tails, and the one that carries a token (docs/guides/browsers.md). */
+/** The sub-protocol of sessions and tails, and the prefix of the sub-protocol with a token (docs/guides/browsers.md). */
 const protocol = "timberline.v1";
 const tokenProtocol = "timberline.bearer.";
 
 /**
- * The time between two pings, ms. A connection that says nothing for this long is lost, also if it never opened. Proxies end
- * silent connections, often after a minute.
+ * The time between two pings, ms. A connection counts as lost if it is silent for this long, or has not opened by then. Proxies
+ * end silent connections, often after a minute.
  */
 const beatMs = 20_000;
 
@@ -21,7 +21,7 @@ export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null
   return given ?? null;
 }
 
-/** A WebSocket that carries JSON messages. What arrives waits until it is taken. */
+/** A WebSocket that carries JSON messages. Incoming messages are queued until `next` takes them. */
 export class Socket<Message> {
   readonly #socket: WebSocket;
   readonly #signal: AbortSignal;
@@ -74,7 +74,7 @@ export class Socket<Message> {
     return text === undefined ? null : JSON.parse(text);
   }
 
-  /** Closes the socket, also while it connects. Messages that were not taken are gone. */
+  /** Closes the socket, also while it connects. Queued messages are dropped. */
   readonly close = (): void => {
     this.#waiting = [];
     this.#end();

@@ -9,14 +9,14 @@ export type SubscriptionSettings = {
   /** The names of its logs. @default only the logs that match `pattern` */
   readonly logs?: readonly string[];
   /**
-   * The first record that is not done yet, by the name of its log. Logs that are not named begin with their first records, so
-   * `{}` wakes for all existing records.
+   * For each log name: the first record that is not done yet. Logs that are not named begin with their first records, so `{}`
+   * wakes for all existing records.
    * @default all logs begin at their ends
    */
   readonly from?: Readonly<Record<string, number>>;
   /**
    * How long a worker may take before others get the work, unless it prolongs the lease. Choose about twice the usual time of the
-   * work: with too little it is done twice, and with too much a crash holds it up.
+   * work. If the lease is too short, work is done twice. If it is too long, work waits long after a crash.
    * @default "30s"
    */
   readonly lease?: Duration;
@@ -48,8 +48,8 @@ export interface SubscriptionState {
   /** When it was created, in RFC 3339. */
   readonly createdAt: string;
   /**
-   * `failed`: the last delivery failed, or the last wake ended without progress, and is tried again. `stopped`: that happened too
-   * often, so only new records wake. `create` with the same settings tries again at once.
+   * `failed`: the last delivery failed, or the last wake ended without progress. Another attempt follows. `stopped`: too many
+   * attempts failed, so only new records cause a wake. `create` with the same settings tries again at once.
    */
   readonly status: "active" | "failed" | "stopped";
   /** A note for people. */
@@ -118,7 +118,7 @@ export class Subscription {
   }
 
   /**
-   * Adds logs, from their next records on.
+   * Adds logs. Only their new records cause wakes.
    * @example await subscription.link(["orders", "refunds"]);
    */
   async link(logs: readonly string[], options: Signalled = {}): Promise<void> {
@@ -136,7 +136,7 @@ export class Subscription {
   }
 
   /**
-   * Takes the waiting work. Null: there is none, or another worker has it. `worker` is a name that others see.
+   * Takes the waiting work. Null: there is none, or another worker has it. `worker` is this worker's name, which others can see.
    * @example const wake = await subscription.claim("worker-1");
    */
   async claim(worker: string, options: Signalled = {}): Promise<Wake | null> {
@@ -151,7 +151,7 @@ export class Subscription {
   }
 }
 
-/** The subscriptions that the token may read, by id. */
+/** The subscriptions that the token may read, sorted by id. */
 export async function listSubscriptions(
   connection: Connection,
   options: Signalled,
@@ -173,7 +173,7 @@ function stateOf(report: SubscriptionReport): SubscriptionState {
   return { ...state, logs, logsComplete, wakeLog };
 }
 
-/** Records that wait for work, as `Log.read` takes them. */
+/** A range of records that wait for a worker. `Log.read` takes `from` and `until` as they are. */
 export interface WokenLog {
   /** The log's name. */
   readonly name: string;
@@ -201,11 +201,11 @@ function subscriptionPath(id: string): string {
   return `stream/__ds/subscriptions/${encodeURIComponent(id)}`;
 }
 
-/** Work that a subscription gives to one worker. Others get it if the worker neither ends nor prolongs it in time. */
+/** Work that a subscription gives to one worker. Others get it if this worker neither ends nor prolongs the wake in time. */
 export class Wake {
   /** The id of the subscription. */
   readonly subscription: string;
-  /** The wake's unique id. A webhook that gets the same id twice is called again for the same work. */
+  /** The wake's unique id. If a webhook gets the same id twice, both calls are for the same work. */
   readonly id: string;
   /** Counts the subscription's wakes. */
   readonly generation: number;
@@ -215,7 +215,7 @@ export class Wake {
   readonly #path: string;
   readonly #token: string;
 
-  /** `route` is where the acknowledgements go, below the subscription, with `token`. */
+  /** Acknowledgements are sent with `token` to `route`, below the subscription's path. */
   constructor(
     report: CamelCased<WakeReport>,
     connection: Connection,
@@ -247,7 +247,7 @@ export class Wake {
   }
 
   /**
-   * Stores that all of `logs` is done. Returns whether there is more work, for which another wake follows.
+   * Stores that all of `logs` is done. Returns whether there is more work. If so, another wake follows.
    * @example const hasMore = await wake.done();
    */
   done(options: Signalled = {}): Promise<boolean> {
@@ -255,7 +255,7 @@ export class Wake {
   }
 
   /**
-   * Ends the wake. Another one follows for what is not done.
+   * Ends the wake. Another wake follows for the records that are not done.
    * @example await wake.release();
    */
   async release(options: Signalled = {}): Promise<void> {
@@ -278,7 +278,7 @@ export class Wake {
 /** The digits in each half of an offset. */
 const digits = 16;
 
-/** The offset of the Durable Streams protocol before this record: its number, and a byte within it. */
+/** The Durable Streams offset at which this record begins. An offset has a sequence number, and a byte within that record. */
 function offsetOf(seq: number): string {
   return `${String(seq).padStart(digits, "0")}_${"0".repeat(digits)}`;
 }

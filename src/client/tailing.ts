@@ -20,7 +20,7 @@ export interface TailOptions extends Pick<ReadOptions, "consistency" | "signal">
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: Position;
   /**
-   * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the others.
+   * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other kinds.
    * @default the first that works of "websocket", "events" and "poll"
    */
   readonly via?: Way;
@@ -33,7 +33,8 @@ const pageBytes = 65_536;
 /** The longest wait of a long poll, ms. */
 const pollMs = 30_000;
 /**
- * A connection or a long poll that ends sooner has failed, ms. The server waits longer, even if the log lives only for a second.
+ * A connection or a long poll counts as failed if it ends within this time, ms. The server always waits longer, even for a log
+ * that lives only for a second.
  */
 const shortMs = 400;
 
@@ -42,8 +43,8 @@ const followers = { websocket: followSocket, events: followEvents };
 /**
  * Follows a log until it is closed. Throws the problem that ends the tail, or the signal's reason.
  *
- * A tail begins with a request for a page, and makes another one after each lost connection. The answer has the next records, or
- * says why there are none. So it does not matter how a connection ends, or whether one can be opened at all.
+ * A tail begins with a request for a page, and sends another request after each lost connection. The answer has the next records,
+ * or says why there are none. So it does not matter how a connection ends, or whether it opens at all.
  */
 export class Tail {
   readonly #connection: Connection;
@@ -83,7 +84,7 @@ export class Tail {
     let isOpen = false;
     for await (const news of followers[way](this.#connection, this.#path, query, this.#signal)) {
       if (news === "closed") return news;
-      // Ask for no page: another log may have the name by now.
+      // Don't ask for a page: another log may have the name by now.
       if (news === "deleted") throw deletedError();
       isOpen = true;
       this.#next = advanced(this.#next, (news.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
@@ -144,7 +145,7 @@ type Way = "websocket" | "events" | "poll";
 /** The time after which a better way is tried again, ms. The network may have changed. */
 const retryMs = 600_000;
 
-/** The ways that are left to one tail, best first. A proxy may refuse WebSockets, or hold back event streams. */
+/** The ways that one tail can still try, best first. A proxy may refuse WebSockets, or hold back event streams. */
 class Ways {
   readonly #all: readonly Way[];
   #at = 0;
@@ -196,7 +197,7 @@ interface Message {
   readonly bytes?: number;
 }
 
-/** Follows a log over a WebSocket (docs/reference/sessions.md). Credit goes back as the reader takes pages. */
+/** Follows a log over a WebSocket (docs/reference/sessions.md). It gives the server new credit as the reader takes pages. */
 async function* followSocket(connection: Connection, path: string, query: Query, signal: AbortSignal): Live {
   let socket: Socket<Message> | undefined;
   /** Credit to give, bytes. */
@@ -214,15 +215,15 @@ async function* followSocket(connection: Connection, path: string, query: Query,
       due = 0;
     }
   } catch {
-    // No token was given, or the connection is not allowed here.
+    // The token function failed, or this runtime does not allow the connection.
   } finally {
     socket?.close();
   }
 }
 
-/** The time between two signs of life of a server without new records, ms. The server may take twice as long. */
+/** How often the server shows that it is alive while there are no new records, ms. It may take twice as long. */
 const beatMs = 10_000;
-/** The longest silence of an event stream, ms. After that it is lost, or a proxy holds it back. */
+/** The longest silence of an event stream, ms. A longer silence means that the stream is lost, or that a proxy holds it back. */
 const silenceMs = 25_000;
 
 /** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the reader's pace. */
@@ -240,7 +241,7 @@ async function* followEvents(connection: Connection, path: string, query: Query,
     for await (const piece of piecesOf(ok ? body : null, lost.signal)) {
       clearTimeout(timer);
       const text = rest + piece;
-      // Only whole events: the rest is lost with the connection, and comes again.
+      // Only whole events are used. If the connection breaks within an event, that event is read again later.
       const end = text.lastIndexOf("\n\n") + 1;
       rest = text.slice(end);
       yield* newsOf(text.slice(0, end));
@@ -255,7 +256,7 @@ async function* followEvents(connection: Connection, path: string, query: Query,
   }
 }
 
-/** The records and the end in whole events. Each event has a name, and its data in one line. */
+/** Parses whole events into records and, if it has come, the end of the log. Each event has a name, and its data in one line. */
 function newsOf(events: string): readonly News[] {
   const records: WireRecord[] = [];
   let name = "";

@@ -23,17 +23,17 @@ export interface LogsOptions extends Signalled {
 export interface LogsPageOptions extends LogsOptions, Pick<ReadOptions, "consistency"> {
   /** The most logs in the page. @default 100 */
   readonly limit?: number;
-  /** The `cursor` of the page before. @default the first page */
+  /** The `cursor` of the previous page. @default the first page */
   readonly cursor?: string | undefined;
 }
 
 /** Logs, and where the next ones are. */
 export interface LogsPage {
-  /** By name. */
+  /** Sorted by name. */
   readonly logs: readonly LogDescription[];
-  /** The names of all logs that were asked for begin with this. */
+  /** The prefix that was used: the names of all listed logs begin with it. */
   readonly prefix: string;
-  /** Asks for the next page; null on the last one. An earlier page may have few logs, or none. */
+  /** Pass it to get the next page; null on the last page. Any page may have few logs, or none. */
   readonly cursor: string | null;
 }
 
@@ -47,7 +47,7 @@ const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): Query => ({
 const poolsMax = 1_000;
 
 /**
- * A client of one cluster. Make one and keep it. It remembers what it has written, so that its reads see that, and it reuses the
+ * A client of one cluster. Make one client and keep it. It remembers its writes, so that its reads see them, and it reuses the
  * producers of its appends.
  * @example
  * const client = new Timberline({ url: "https://log.example", token: process.env.TIMBERLINE_TOKEN });
@@ -80,7 +80,7 @@ export class Timberline {
   }
 
   /**
-   * One page of logs. The page's `cursor` asks for the next one.
+   * One page of logs. Pass the page's `cursor` to get the next page.
    * @example const { logs, cursor } = await client.logsPage({ limit: 50 });
    */
   logsPage({ signal, limit, cursor, consistency, ...options }: LogsPageOptions = {}): Promise<LogsPage> {
@@ -94,7 +94,7 @@ export class Timberline {
   }
 
   /**
-   * The subscriptions that the token may read, by id.
+   * The subscriptions that the token may read, sorted by id.
    * @example for (const { id, status } of await client.subscriptions()) console.log(id, status);
    */
   subscriptions(options: Signalled = {}): Promise<readonly SubscriptionListed[]> {
@@ -119,7 +119,7 @@ export class Timberline {
 
   /**
    * The clusters of the deployment. It needs a token with the action `admin`.
-   * @param options `deleted: true`: only the deleted ones that can still be taken back
+   * @param options `deleted: true`: only the deleted clusters that `undelete` can still bring back
    * @example for (const { name } of await client.clusters()) console.log(name);
    */
   async clusters({
@@ -150,7 +150,7 @@ export class Timberline {
   }
 }
 
-/** A token that expires sooner is replaced before it is used, ms: the request takes time, and clocks differ. */
+/** A token that expires within this time is replaced before it is used, ms. The request takes time, and clocks differ. */
 const spareMs = 10_000;
 
 /** Caches the tokens of a function: it is called again only if its last token was refused, or expires soon. */
@@ -161,7 +161,7 @@ function keptToken(source: TokenSource | undefined): TokenSource | undefined {
     const seen = last;
     const token = await seen?.catch(() => undefined);
     if (token !== undefined && token !== refused && expiryOf(token) > Date.now() + spareMs) return token;
-    // Requests at the same time share one call.
+    // Concurrent requests share one call of the function.
     if (last === null || last === seen) last = Promise.resolve(refused).then(source);
     return last;
   };

@@ -8,7 +8,7 @@ import { Wake, type WakeReport } from "./subscription.ts";
 const ageMaxMs = 300_000;
 /** How long keys are used before they are fetched again, ms. A revoked key works until then. */
 const keysMs = 300_000;
-/** How long to wait before an unknown key is looked for again, ms, because anyone can name one. */
+/** The shortest time between two fetches for an unknown key, ms. Anyone can send a call with an unknown key. */
 const unknownMs = 10_000;
 /** How long the request for the keys is tried, ms. It is short, because a webhook must answer in time. */
 const retryForMs = 5_000;
@@ -42,7 +42,7 @@ interface Notification extends WakeReport {
 export interface WebhookOptions extends TimberlineOptions {
   /** The id of the expected subscription. Other users could point their own subscriptions at this webhook. */
   readonly subscription: string;
-  /** The address that the subscription calls. Give it behind a proxy that changes the address. @default request.url */
+  /** The address that the subscription calls. Give it if a proxy changes the address. @default request.url */
   readonly webhook?: string;
 }
 

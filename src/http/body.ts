@@ -8,7 +8,7 @@ import { Problem } from "./problem.ts";
 /** How long a body may take to arrive, ms. */
 export const BODY_TIMEOUT_MS = 30_000;
 
-/** The least that one chunk counts for, bytes. A smaller chunk takes as much time to read. */
+/** Each chunk counts as at least this size, bytes. Reading a smaller chunk takes just as long. */
 const chunkBytesMin = 1_024;
 
 /** How many small chunks a body may have: enough for a batch that is written line by line. */
@@ -51,8 +51,8 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
 }
 
 /**
- * Gives the chunks of a body to `take`, each with the length so far. Throws the problems `too-large` and `invalid-body`. Then the
- * rest stays unread.
+ * Gives the chunks of a body to `take`, each with the number of bytes read so far. Throws the problems `too-large` and
+ * `invalid-body`, and leaves the rest of the body unread.
  */
 async function readChunks(
   request: Request,
@@ -109,14 +109,14 @@ export function isUtf8(bytes: Uint8Array): boolean {
 }
 
 /**
- * The most signs `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value or a name, which takes
- * up to a hundred times the memory of its text. A batch within its limits has fewer signs.
+ * The most characters `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value or a name, which
+ * takes up to a hundred times the memory of its text. A batch within its limits has fewer such characters.
  */
 const signsMax = BATCH_BYTES_MAX;
 
 /**
- * Parses a body, or a part of it. `called` is its name in a problem. Throws the problem `invalid-body`, also if the values
- * would not fit into memory.
+ * Parses a body, or a part of it. `called` is what a problem calls the text. Throws the problem `invalid-body`, also if the
+ * values would not fit into memory.
  */
 export function parseJson(
   text: string,

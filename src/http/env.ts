@@ -5,7 +5,7 @@ import { type AdmittingVars, asksForToken } from "./auth/asks-for-token.ts";
 /** The bindings of the Worker; see wrangler.toml, which also has the defaults of the variables. */
 export interface Env extends AdmittingVars {
   readonly NODES: DurableObjectNamespace;
-  /** The objects that deliver for subscriptions, one for each cluster. */
+  /** The Durable Objects that deliver the wakes of subscriptions, one for each cluster. */
   readonly DELIVERERS: DurableObjectNamespace;
   /** Regions (location hints) of the cluster `main`, separated by commas: node k lives in the k-th. */
   readonly REGIONS?: string;
@@ -14,7 +14,7 @@ export interface Env extends AdmittingVars {
   /** The required claims `iss` and `aud` of signed tokens. */
   readonly JWT_ISSUER?: string;
   readonly JWT_AUDIENCE?: string;
-  /** The claim that holds `actions`, `prefix` and `cluster`, if they are not claims themselves. */
+  /** The claim that holds `actions`, `prefix` and `cluster`, if they are not top-level claims. */
   readonly JWT_CLAIM?: string;
   /** Web origins whose pages may use the API, separated by commas, or `*`. */
   readonly CORS_ORIGINS?: string;
@@ -22,7 +22,7 @@ export interface Env extends AdmittingVars {
   readonly ERASE_AFTER_MS?: string;
   /** Where scheduled backups go. */
   readonly BACKUPS?: R2Bucket;
-  /** How many backups of each cluster stay there. */
+  /** How many backups of each cluster are kept in `BACKUPS`. */
   readonly BACKUPS_KEEP?: string;
   /** The share of the requests that are written to the Worker's log: 0 to 1. */
   readonly LOG_REQUESTS?: string;
@@ -46,7 +46,7 @@ export function prefixOf({ mount }: Env): string {
   return mount?.prefix ?? "";
 }
 
-/** The tenant that a checked token belongs to. A `cluster` of null means all. */
+/** The tenant that a checked token belongs to. A `cluster` of null means all clusters. */
 export interface Caller {
   readonly cluster: string | null;
   readonly prefix: string;
@@ -58,13 +58,13 @@ export interface AppEnv {
   Variables: {
     /** The trace of a request that is written to the Worker's log. */
     traceparent?: string;
-    /** The prefix of the caller's token, once that is checked. */
+    /** The prefix of the caller's token, once the token is checked. */
     tenant?: string;
     /** The limits in that token. */
     limits?: Limits | undefined;
     /** Holds the request until its tenant's share allows it. */
     admit?: (c: Context<AppEnv>, caller: Caller) => Promise<void>;
-    /** When `admit` began to hold it, ms since the epoch. */
+    /** When `admit` began to hold the request, ms since the epoch. */
     heldSince?: number;
   };
 }

@@ -13,7 +13,7 @@ export function instantOf(text: string): number | null {
 
 function dateTimeOf(text: string): number {
   const [, date = ""] = dateTime.exec(text) ?? [];
-  // `Date.parse` takes 31 February for a day in March.
+  // `Date.parse` reads 31 February as a day in March.
   const isDay = new Date(date).getUTCDate() === Number(date.slice(-2));
   return isDay ? Date.parse(text) : Number.NaN;
 }

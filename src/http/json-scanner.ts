@@ -1,17 +1,21 @@
 import { HEADERS_MAX } from "../log/limits.ts";
 
 /**
- * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that they can be kept as they
- * were sent. It takes linear time, and builds no values. Each function named `…End` returns the position after its part, or `none`.
+ * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that the values can be stored as
+ * they were sent. The scanner takes linear time, and builds no values. Each function named `…End` returns the position after its
+ * part, or `none`.
  */
 
-/** There is no such part here: the JSON is wrong, is nested too deep, or has half of a surrogate pair, which UTF-8 can't hold. */
+/**
+ * The result if no valid part is found: the JSON is wrong, is nested too deep, or has half of a surrogate pair, which UTF-8 can't
+ * hold.
+ */
 export const none = -1;
 
 /** How deep a JSON value may be nested. */
 export const JSON_DEPTH_MAX = 128;
 
-/** Signs of JSON in UTF-8. */
+/** Characters of JSON, as UTF-8 bytes. */
 export const quote = 0x22;
 export const comma = 0x2c;
 export const colon = 0x3a;
@@ -95,7 +99,9 @@ function codeUnitAt(bytes: Uint8Array, at: number): number {
   return unit;
 }
 
-/** The end of the array or object at `start`, whose last sign is `close`. `partEnd` gives the end of an element or a member. */
+/**
+ * The end of the array or object at `start`, whose last character is `close`. `partEnd` gives the end of an element or a member.
+ */
 export function partsEnd(
   bytes: Uint8Array,
   start: number,
@@ -176,8 +182,8 @@ export interface ScannedObject {
 }
 
 /**
- * Scans the record at `start` in valid JSON. If it can't be kept, the result says why, as the end of a sentence. A name must
- * not be there twice, also among the headers, because `JSON.parse` would drop its first value.
+ * Scans the record at `start` in valid JSON. If the record can't be stored, returns the reason, as the end of a sentence. No name
+ * may occur twice in the record or in its headers, because `JSON.parse` would drop its first value.
  */
 export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): ScannedObject | string {
   const record = scanObject(bytes, start);

@@ -9,7 +9,7 @@ import { isStreamPath, routingPath, routingPaths } from "./scope.ts";
 /** Adds something to the document of the API. */
 export type Description = (document: OpenAPIRegistry) => void;
 
-/** What a module adds to the app: handlers, and what the document says of them. */
+/** What a module adds to the app: handlers, and their descriptions for the document. */
 export class Routes {
   readonly descriptions: Description[] = [];
   /** Whether each route is also served below the name of a cluster: see `inCluster`. */
@@ -48,7 +48,7 @@ export class LazyApp extends Hono<AppEnv> {
    */
   load(served: readonly string[], load: Load, { isForEachCluster = false } = {}): void {
     let loaded: Routes | undefined;
-    // A promise is not kept: if the request that began to load is cancelled, it may never settle.
+    // Keeps the result, not the promise: if the request that began the loading is cancelled, the promise may never settle.
     const routes = async (): Promise<Routes> => {
       loaded ??= await routesOf(load, isForEachCluster);
       return loaded;
@@ -64,7 +64,7 @@ export class LazyApp extends Hono<AppEnv> {
     }
   }
 
-  /** What the document says of all routes, in their order. */
+  /** The descriptions of all routes for the document, in the order of the routes. */
   async descriptions(): Promise<readonly Description[]> {
     const all = await Promise.all(this.#modules.map((routes) => routes()));
     return all.flatMap(({ descriptions }) => descriptions);
@@ -78,8 +78,8 @@ async function routesOf(load: Load, isForEachCluster: boolean): Promise<Routes> 
 }
 
 /**
- * Two routers in one. Hono's fast router can't take the routes of streams, whose names have slashes, and would then refuse
- * all routes. So it gets only the other routes.
+ * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. Given these, it would
+ * refuse all routes. So it gets only the other routes.
  */
 export class FaceRouter<T> implements Router<T> {
   readonly name = "FaceRouter";

@@ -29,7 +29,7 @@ export const MEDIA_TYPE_LENGTH_MAX = 255;
 /** A media type without parameters (RFC 9110 §8.3.1): two tokens. */
 export const mediaTypePattern = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+\/[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 
-/** Whether `essence` is a media type without parameters that a log can have. */
+/** Whether a log can have `essence` as its media type. Parameters are not allowed. */
 export function isMediaType(essence: string): boolean {
   return essence.length <= MEDIA_TYPE_LENGTH_MAX && mediaTypePattern.test(essence);
 }

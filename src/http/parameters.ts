@@ -148,7 +148,7 @@ export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
 
 const cursorPattern = /^[A-Za-z0-9_-]+={0,2}$/;
 
-/** The cursor of the page after the one that ends with `name`. */
+/** The cursor of the next page, for a page that ends with `name`. */
 export function cursorOf(name: string): string {
   return encodeBase64Url(new TextEncoder().encode(name).buffer);
 }

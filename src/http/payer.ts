@@ -1,6 +1,6 @@
 import { Problem } from "./problem.ts";
 
-/** A body or an answer up to this size takes no place, bytes. The price of a request includes such an answer. */
+/** A body or an answer up to this size needs no `Place`, bytes. The fixed cost of a request covers such an answer. */
 export const SMALL_BYTES = 65_536;
 
 /** The account of a request's tenant in this isolate. */
@@ -10,7 +10,7 @@ export interface Payer {
   payForAnswer(bytes: number): void;
   /** Waits until the tenant is within its share of the time. */
   turn(): Promise<void>;
-  /** Opens an empty place. `drop` frees its bytes if it expires. Another request may call `drop`, so it must do no I/O. */
+  /** Opens an empty place. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may call it. */
   place(drop?: () => void): Place;
 }
 
@@ -31,8 +31,8 @@ export function noRoom(): Problem {
 }
 
 /**
- * The bytes of an answer that wait for their reader. A tenant's bytes hold a place, and go to the runtime in small pieces:
- * what the runtime has taken can't be counted or dropped any more.
+ * The bytes of an answer that its reader has not taken yet. A tenant's bytes hold a place, and go to the runtime in small pieces,
+ * because bytes that the runtime has taken can't be counted or dropped any more.
  */
 export class UnreadBytes {
   readonly #place: Place | undefined;
@@ -133,7 +133,7 @@ export async function paidPages(
 
 interface Pages {
   readonly reader: ReadableStreamDefaultReader<Uint8Array>;
-  /** `end` is only for answers that tell their reader after each page where to continue. */
+  /** Use `end` only if each page tells the reader where to continue. */
   readonly whenFull: "end" | "break off";
 }
 

@@ -3,8 +3,8 @@ import type { AppEnv, Env } from "./env.ts";
 import { Problem } from "./problem.ts";
 
 /**
- * Writes a line to the Worker's log about a share of the requests, the variable `LOG_REQUESTS`. The nodes that serve
- * such a request write one each, with the same ids. Throws the problem `misconfigured`.
+ * Writes a line to the Worker's log for some requests; the variable `LOG_REQUESTS` sets their share. Each node that serves such a
+ * request writes a line too, with the same ids. Throws the problem `misconfigured`.
  */
 export const logRequests: MiddlewareHandler<AppEnv> = (c, next) => {
   const share = loggedShare(c.env);
@@ -31,28 +31,28 @@ function loggedShare({ LOG_REQUESTS: text = "0" }: Pick<Env, "LOG_REQUESTS">): n
   throw new Problem("misconfigured", `LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`);
 }
 
-/** Which trace a request belongs to (W3C Trace Context §3.2), and its own number in it. */
+/** Which trace a request belongs to (W3C Trace Context §3.2), and the request's own id in that trace. */
 interface TraceContext {
   /** 32 hexadecimal digits. */
   readonly traceId: string;
-  /** 16 of them: the span that this request is here. */
+  /** 16 hexadecimal digits: the id of this request's span. */
   readonly requestId: string;
 }
 
 /** Version 00 has exactly these parts; later ones may have more, and there is no version ff. */
 const form = /^(?!ff|00.{53}-)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
 
-/** A request in the trace of its `traceparent`, or in a new one if that is absent or invalid. */
+/** The context of a request: in the trace of its `traceparent`, or in a new trace if the header is absent or invalid. */
 export function traceContextOf(traceparent: string | undefined): TraceContext {
   const [, traceId = randomHex(16)] = form.exec(traceparent ?? "") ?? [];
   return { traceId, requestId: randomHex(8) };
 }
 
-/** The header for requests that this one causes. Its flag says that it is recorded. */
+/** The header for requests that this one causes. Its flag says that the trace is recorded. */
 export const traceparentOf = ({ traceId, requestId }: TraceContext): string =>
   `00-${traceId}-${requestId}-01`;
 
-/** Whether a trace is among a share of all: the same answer wherever it is asked. */
+/** Whether a trace is in the sampled `share` of all traces. It depends only on the trace's id, so all isolates agree. */
 export function isSampled({ traceId }: TraceContext, share: number): boolean {
   // The last digits are random, also in the ids of older tracers.
   return Number.parseInt(traceId.slice(-13), 16) < share * 2 ** 52;

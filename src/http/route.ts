@@ -18,28 +18,28 @@ interface Checked {
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
   readonly headers?: z.ZodObject;
-  /** A small JSON body. If the schema is optional, there may be none. */
+  /** A small JSON body. If the schema is optional, the body may be missing. */
   readonly body?: z.ZodType;
 }
 
-/** One operation: its description for the document, and the checks before its handler runs. */
+/** One operation: its description for the OpenAPI document, and the checks before its handler runs. */
 export interface Operation extends Omit<RouteConfig, "request">, Checked {
   /** The action that the token must allow on the cluster and the log in the path, or the operation's own check. */
   readonly allows?: Action | ((c: Context<AppEnv>) => Promise<Grant>);
   /** The problems of this operation, besides the problems of any request. */
   readonly problems?: readonly ProblemName[];
-  /** The body for the document, if the handler reads it. */
+  /** Describes the body in the document, if the handler reads the body itself. */
   readonly content?: NonNullable<NonNullable<RouteConfig["request"]>["body"]>;
 }
 
-/** The checked parts of a request. `grant` is what its token allows, if the operation checks it. */
+/** The checked parts of a request. `grant` is what the token allows, if the operation has `allows`. */
 export type Input<O extends Operation> = {
   readonly [K in keyof Checked]-?: O[K] extends z.ZodType ? z.output<O[K]> : undefined;
 } & { readonly grant: O extends { readonly allows: unknown } ? Grant : undefined };
 
 /**
- * Serves an operation, and puts it into the document. Before the handler runs, it may throw `invalid-request` and
- * the problems of `authorize` and `bodyOf`.
+ * Serves an operation, and puts it into the document. The checks before the handler may throw `invalid-request` and the problems
+ * of `authorize` and `bodyOf`.
  */
 export function serve<O extends Operation>(
   routes: Routes,
@@ -55,7 +55,7 @@ export function serve<O extends Operation>(
   });
 }
 
-/** Adds an operation that is served elsewhere to the document. */
+/** Adds an operation to the document, without serving it. */
 export function describe(routes: Routes, operation: Operation): void {
   routes.descriptions.push((document) => {
     document.registerPath(described(operation));

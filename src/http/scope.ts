@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 
-/** A path of the document in the router's syntax: `{name}` is one segment, `{path}` the rest. */
+/** A path of the OpenAPI document, converted to the router's syntax: `{name}` is one segment, `{path}` the rest. */
 export function routingPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, (_, name) => (name === "path" ? ":path{.+}" : `:${name}`));
 }
@@ -23,7 +23,7 @@ export function routingPaths(path: string): string[] {
   return [path, inCluster(path)].map(routingPath);
 }
 
-/** The Durable Streams face is below these paths. */
+/** The Durable Streams API is below these paths. */
 export const streamPaths: readonly string[] = routingPaths("/v1/stream/*");
 
 const streamPath = /^\/v1(?:\/clusters\/[^/]+)?\/stream(?:\/|$)/;

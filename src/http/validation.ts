@@ -63,7 +63,7 @@ export function invalidRequest(part: Part, issues: readonly Issue[]): Problem {
   return invalid("invalid-request", part, issues);
 }
 
-/** The problem for a body that its schema refuses. `record` is the position of the faulty record, if it is one. */
+/** The problem for a body that its schema refuses. `record` is the position of the faulty record, if there is one. */
 export function invalidBody(issues: readonly Issue[], record?: number): Problem {
   return invalid("invalid-body", "body", issues, record === undefined ? {} : { record });
 }

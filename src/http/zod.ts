@@ -3,8 +3,8 @@ import type { z } from "zod";
 import { ZodType } from "zod";
 
 /**
- * Zod, with `.openapi()` for what the API's document says of a schema. Import it as a namespace. Then a bundle has only the
- * parts of Zod that are used, and none of its languages.
+ * Zod, with `.openapi()`, which describes a schema in the OpenAPI document. Import it as a namespace. Then a bundle has only the
+ * parts of Zod that are used, and none of its translations.
  */
 export * from "zod";
 

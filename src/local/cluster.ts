@@ -36,16 +36,16 @@ export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog"
 
 interface LockedOptions extends Omit<ClusterOptions, "data"> {
   /**
-   * Called repeatedly while there is no leader. With it the start never gives up, because someone may have to recover the
-   * cluster.
+   * Called repeatedly while there is no leader. With this callback the start never gives up, because someone may have to recover
+   * the cluster.
    */
   readonly onLate?: (url: string) => void;
 }
 
 /**
- * Starts a cluster on this machine, every node a Durable Object of one workerd process, and waits until a
- * leader serves. Every client that reaches the port may do everything, even crash a node.
- * Throws `DataDirectoryError`, and any error that keeps workerd from starting.
+ * Starts a cluster on this machine, and waits until a leader serves. All nodes are Durable Objects in one workerd process. Every
+ * client that reaches the port may do everything, even crash a node. Throws `DataDirectoryError`, and any error that keeps
+ * workerd from starting.
  */
 export async function startCluster(options: ClusterOptions): Promise<Runtime> {
   const data = lockDataDirectory(resolve(options.data), options.nodes);
@@ -75,7 +75,7 @@ export async function withCluster(
 export async function startLocked(options: LockedOptions, data: DataDirectory): Promise<Runtime> {
   const runtime = await startRuntime(await runtimeOptions(options, data.path));
   try {
-    // The port was free, so from here on there may be a cluster.
+    // The runtime has its port, so from now on the directory may hold a cluster.
     data.keep(runtime.url);
     await untilReady(runtime.url, options);
     return runtime;
@@ -85,7 +85,7 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
   }
 }
 
-/** The variables of the Worker. Throws if one is not valid: a node that can't read them only stays silent. */
+/** The variables of the Worker. Throws if a variable is not valid, because a node with such a variable just stays silent. */
 function variables(options: LockedOptions, data: string) {
   const vars = {
     REGIONS: REGIONS.slice(0, options.nodes).join(","),

@@ -30,7 +30,8 @@ export interface DataDirectory {
 
 /**
  * Locks a data directory for this process, and creates it if it is missing. Throws `DataDirectoryError` if another process has
- * the lock, or if the directory holds a cluster of another size. `wanted` is the number of nodes; null: as before, or 3 at first.
+ * the lock, or if the directory holds a cluster of another size. `wanted` is the number of nodes; null: the stored number, or 3
+ * for a new directory.
  */
 export function lockDataDirectory(directory: string, wanted: number | null): DataDirectory {
   makeDirectory(directory);
@@ -75,7 +76,7 @@ export function lockDataDirectory(directory: string, wanted: number | null): Dat
   };
 }
 
-/** Where the cluster in a data directory serves; null: it does not run. Undefined: the directory has none. */
+/** Where the cluster in a data directory serves; null: it does not run. Undefined: the directory has no cluster. */
 export function addressIn(directory: string): string | null | undefined {
   const manifest = readManifest(join(directory, "cluster.json"));
   if (manifest === null || manifest.nodes === null) return undefined;

@@ -1,6 +1,7 @@
 /**
- * Kills a process when the standard input of this one ends. It ends when the parent is gone, for any reason. The last line
- * of the input is the id of the process. A parent that has stopped that process itself kills this guard first.
+ * This guard kills another process when the guard's standard input ends. That happens when the guard's parent is gone, for any
+ * reason. The last line of the input is the id of the process to kill. If the parent stops that process itself, it kills the
+ * guard before it exits.
  */
 import { createInterface } from "node:readline";
 

@@ -20,7 +20,7 @@ export function manifest(): Manifest {
 
 // The next two constants repeat wrangler.toml, because the installed package has no such file. A test compares them.
 
-/** A local cluster behaves as one that is deployed with this date. */
+/** A local cluster behaves like a cluster that is deployed with this date. */
 export const compatibilityDate = "2026-10-20";
 
 /** The Worker's variables and secrets. */

@@ -10,8 +10,8 @@ type MiniflareModule = typeof import("miniflare");
 const MAJOR_MIN = 5;
 
 /**
- * Loads Miniflare, which runs Workers on this machine, from the project or from its wrangler. Throws if there is none. The
- * package does not depend on it, because it is large and a client does not need it.
+ * Loads Miniflare, which runs Workers on this machine. It comes from the project or from the project's wrangler. Throws if it is
+ * not installed. The package does not depend on it, because it is large and a client does not need it.
  */
 export async function loadMiniflare(): Promise<MiniflareModule> {
   const projects = [import.meta.url, join(process.cwd(), "package.json")];
@@ -25,7 +25,7 @@ export async function loadMiniflare(): Promise<MiniflareModule> {
   return import(pathToFileURL(file).href);
 }
 
-/** The file that a module at this place would get by this name; null if there is none. */
+/** The file that `name` resolves to for a module at `place`; null if there is none. */
 export function resolveFrom(place: string, name: string): string | null {
   try {
     return createRequire(place).resolve(name);

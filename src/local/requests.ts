@@ -12,8 +12,8 @@ export function bearer(token: string | undefined): Readonly<Record<string, strin
 }
 
 /**
- * Sends a request that is safe to repeat until the cluster has carried it out. Returns the JSON of the answer, undefined if
- * it has no body. Throws if the cluster refuses it, or after a minute.
+ * Sends a request again and again until the cluster has carried it out. The request must be safe to repeat. Returns the JSON of
+ * the answer, undefined if it has no body. Throws if the cluster refuses the request, or after a minute.
  */
 export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<T> {
   const deadline = performance.now() + PATIENCE_MS;
@@ -115,7 +115,7 @@ export class Platform {
     await this.#ask("PUT", "conditions", JSON.stringify(conditions));
   }
 
-  /** Resets the objects as new code does: one after the other, in the order of their first start. */
+  /** Resets the objects as a deployment of new code does: one after the other, in the order of their first start. */
   async update(apartMs: number): Promise<void> {
     await this.#ask("POST", "update", String(apartMs));
   }

@@ -51,8 +51,8 @@ export interface Runtime {
 }
 
 /**
- * Starts workerd and waits until it accepts requests. The Worker listens on a socket of its own, so requests
- * do not pass through the development proxy, which would cost more than an append.
+ * Starts workerd and waits until it accepts requests. The Worker listens on a socket of its own, so requests do not pass through
+ * the development proxy. That proxy would take more time than an append.
  */
 export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
   const { Log, LogLevel, Miniflare } = await loadMiniflare();
@@ -114,7 +114,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
   return {
     host: HOST,
     port: 0,
-    // Miniflare's own port would serve the buckets to everyone. This prefix leads all its requests to the Worker instead.
+    // Miniflare's own port would serve the buckets to everyone. With this prefix, all requests there go to the Worker.
     upstream: `http://${HOST}/miniflare/`,
     ...(options.inspect === true ? { inspectorHost: HOST, inspectorPort: 0 } : {}),
     handleStructuredLogs(log) {
@@ -171,7 +171,7 @@ const objectBindings = (worker: string, objects: RuntimeOptions["objects"]) =>
 /** The guard's script. In the installed package it is compiled, like this file. */
 const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import.meta.url));
 
-/** The workerd process of one runtime, through restarts. */
+/** The current workerd process of one runtime. A restart replaces it. */
 interface RuntimeProcess {
   /** Runs `start`. Its workerd process, and each later one that replaces it, belong to this object. */
   within<T>(start: () => T): T;
@@ -182,8 +182,8 @@ interface RuntimeProcess {
 }
 
 /**
- * Finds the workerd process that Miniflare starts, through Node, because Miniflare does not tell. Starts a guard that kills
- * it if this process dies without stopping it (`kill -9`).
+ * Finds the workerd process that Miniflare starts. Miniflare does not expose it, so this watches Node's child processes. Also
+ * starts a guard that kills workerd if this process dies without stopping it (`kill -9`).
  */
 function guardRuntime(): RuntimeProcess {
   const context = new AsyncLocalStorage<true>();
@@ -213,13 +213,13 @@ function guardRuntime(): RuntimeProcess {
   };
 }
 
-/** What SQLite writes beside a database, bytes. */
+/** Room for the other files that SQLite writes next to a database, bytes. */
 const besideBytes = 16_777_216;
 const shareMin = 1_000_000;
 
 /**
- * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit it refuses records
- * first, unless other programs fill the disk.
+ * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit a node refuses records
+ * before the disk is full, unless other programs fill the disk.
  */
 export function storageShare(directory: string, nodes: number): number {
   const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
@@ -233,7 +233,7 @@ const fullBytes = 4_194_304;
 /** How often the free space is looked at, ms. */
 const lookMs = 1_000;
 
-/** Tells when the disk is full, because then the nodes only fail. Returns a function that ends this. */
+/** Reports a full disk, because the nodes then just fail. Returns a function that stops watching. */
 function watchDisk(directory: string, tell: (message: string) => void): () => void {
   let wasFull = false;
   const timer = setInterval(() => {

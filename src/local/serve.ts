@@ -17,12 +17,12 @@ interface ServeOptions {
   /** 0 for any free port. Null for the default port, or a free one if that is in use. */
   readonly port: number | null;
   readonly data: string;
-  /** The number of nodes; null: as before, or 3 at the first start. */
+  /** The number of nodes; null: the stored number, or 3 for a new directory. */
   readonly nodes: number | null;
   /** Whether every request needs the token that the first start makes and prints. */
   readonly makesToken: boolean;
   readonly vars: Vars;
-  /** Whether commands speak to this address without being told. */
+  /** Whether commands use this address by default. */
   readonly isTarget: (url: string) => boolean;
 }
 
@@ -85,7 +85,7 @@ function modeOf(vars: Vars): string {
 }
 
 async function choosePort(wanted: number | null): Promise<number> {
-  // The runtime chooses it, so that no other program can take it first.
+  // The runtime chooses the port, so that no other program can take it first.
   if (wanted === 0) return 0;
   const port = await getPort({ host: "127.0.0.1", port: wanted ?? DEFAULT_PORT });
   if (wanted !== null && port !== wanted) throw new Error(`Port ${wanted} is in use.`);

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import type { Conditions } from "../strict/rules.ts";
 
-/** The Worker as one module. `entryPoint`: another Worker than Timberline's own; it needs esbuild. */
+/** The Worker as one module. `entryPoint` names a Worker to use instead of Timberline's own. That needs esbuild. */
 export function workerScript(entryPoint?: string): Promise<string> {
   return entryPoint === undefined ? ownScript("worker") : bundle(entryPoint);
 }
@@ -12,7 +12,7 @@ export function trialScript(): Promise<string> {
   return ownScript("rehearsal/worker");
 }
 
-/** The modules that put the module `worker.js` and these classes of it under the strict runtime. `main.js` is the entry point. */
+/** The modules that wrap `worker.js` and its `classes` in the strict runtime. `main.js` is the entry point. */
 export async function strictModules(classes: readonly string[], conditions: Conditions) {
   const main = [
     'import { strictObject, strictWorker } from "./strict.js";',

@@ -7,13 +7,13 @@ import { type ArchiveEntry, type ArchiveRule, type LogId, toSeq, type Volume } f
 import { type BatchMark, firstNeeded, type Life, type LogView, presentLife } from "./view.ts";
 
 /**
- * The batches of a log's next volume: the oldest `volumeBytes`, or a little less, once the archive rule allows it for all of
- * them. The log's own rule goes before `byDefault`. Null: there are not enough. The newest batch always stays.
+ * The batches of a log's next volume: the oldest `volumeBytes`, or a little less, once the archive rule lets all of them move.
+ * `byDefault` applies if the log has no rule of its own. Null: not enough batches can move. The newest batch never moves.
  */
 export function nextVolume(subject: Subject, byDefault: ArchiveRule, volumeBytes: number): Span | null {
   const { life, tail, view, now } = subject;
   const { id: log, state } = life;
-  // A log with a gap is being restored. Its forks may still need records before the gap, and a volume can't span one.
+  // A log with a gap is being restored. Its forks may still need records before the gap, and a volume can't span a gap.
   if ((state.restored?.denseFrom ?? 0) > state.earliest) return null;
   // Most logs are small.
   if (tail.bytes - state.trimmedBytes < volumeBytes) return null;
@@ -41,7 +41,7 @@ function nextToArchive({ id, state }: Life, view: LogView): number {
 
 /**
  * The entry that makes a volume a part of its log. Null: the log is over, or the volume does not continue the log's other
- * volumes. Then it must not be used. `view` has all entries of the leader.
+ * volumes. Then the volume must not be used. `view` has all entries of the leader.
  */
 export function archival(log: LogId, volume: Volume, view: LogView, now: number): ArchiveEntry | null {
   const life = presentLife(log, view);
@@ -59,8 +59,8 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
  * Whether no committed entry needs an object of the archive, and none ever will. `view` is as of a committed entry. The
  * answer stays true whatever is committed later, so even a deposed leader may remove such an object:
  * - A record that no reader can ask for will never be asked for again.
- * - A volume's entry has the term in its name, and no older term can commit after the entry at `index`.
- * - No volume begins before the next one.
+ * - An object's name has the term of its volume's entry. No entry of an older term can commit after the entry at `index`.
+ * - No new volume begins before `nextToArchive`, which never goes back.
  *
  * An object of a newer term is left alone: its entry may still come. Or a forced recovery gave this cluster up, and the
  * object belongs to the survivor, whose terms are all newer. For `known`, see `firstNeeded`.
@@ -87,7 +87,7 @@ interface VolumeName extends Pick<Volume, "term" | "from" | "until"> {
   readonly log: LogId;
 }
 
-/** Enough for every safe integer, so that names sort by log and by record. */
+/** Enough digits for every safe integer, so that names sort by log and by record. */
 const digits = 16;
 
 const padded = (value: number): string => String(value).padStart(digits, "0");

@@ -99,7 +99,7 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   return whole;
 }
 
-/** Orders texts by their UTF-8 bytes, like storage. JavaScript compares UTF-16 units. */
+/** Orders texts by their UTF-8 bytes, as SQLite does. JavaScript compares UTF-16 units. */
 export function compareUtf8(a: string, b: string): number {
   const left = utf8.encode(a);
   const right = utf8.encode(b);

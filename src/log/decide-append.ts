@@ -126,7 +126,7 @@ type ProducerVerdict =
  * log is refused as closed, because the missing batches can't come any more (Durable Streams §5.2.1).
  */
 function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView): ProducerVerdict {
-  const last = view.lastBatch(id, tuple.id) ?? sealing(tuple, state);
+  const last = view.lastBatch(id, tuple.id) ?? closing(tuple, state);
   if (last !== null && tuple.epoch < last.epoch)
     return refused({ reason: "stale-producer-epoch", epoch: last.epoch });
   const isNewEpoch = last !== null && tuple.epoch > last.epoch;
@@ -139,14 +139,14 @@ function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView)
   const lastSeq = expectedSeq - 1;
   const batch = view.batch(id, tuple.id, tuple.epoch, tuple.seq);
   if (batch !== null) return { kind: "duplicate", batch, lastSeq };
-  // Batches of an epoch are dense, so this one was there, and was removed with trimmed or archived records.
+  // An epoch's batches have no gaps, so this batch was stored. Its row was removed when its records were trimmed or archived.
   const { earliest, closed } = state;
   const tail = view.tail(id).seq;
   return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
 }
 
-/** The batch that sealed the log is known even if its row is gone. */
-const sealing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple | null =>
+/** The batch that closed the log is known even if its row is gone. */
+const closing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple | null =>
   closedBy?.id === id ? closedBy : null;
 
 const refused = (refusal: Refusal): ProducerVerdict => ({ kind: "refused", refusal });
@@ -165,11 +165,11 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
   if (closed && closedBy !== null && isSame(producer, closedBy)) return retry(subject);
   const verdict = checkProducer(producer, life, view);
   const refusal = verdict.kind === "refused" ? verdict.refusal : null;
-  // A retry of a trimmed batch is a retry too, so the positions of its records do not matter here.
+  // A trimmed batch counts as a retry too: a close does not need the positions of the batch's records.
   const isRetry = verdict.kind === "duplicate" || refusal?.reason === "batch-trimmed";
   if (refusal !== null && !isRetry) return refuse(refusal);
   if (closed) return refuse({ reason: "log-closed", tail: tail.seq });
-  // The tuple belongs to an append that did not seal the log.
+  // The tuple belongs to an append that did not close the log.
   if (isRetry) return retry(subject);
   const state = { closed: true, closedBy: producer };
   return propose({ ...alteration(subject, state), producer }, () => altered(subject, state));
@@ -206,7 +206,7 @@ function altered({ life, tail }: Subject, change: Partial<LogState>): Altered {
 /** The most bytes of a joint append. It stays small, because a reader gets whole batches. */
 const jointBytesMax = 65_536;
 
-/** The options that keep an append from joining others. A new option is one of them unless it is excluded here. */
+/** The options that keep an append from joining others. They include every new option, unless it is excluded here. */
 const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
   (key) => key !== "contentType",
 );

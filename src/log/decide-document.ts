@@ -41,8 +41,8 @@ export function decideConsumer(command: ConsumerCommand, subject: Subject): Deci
 }
 
 /**
- * When the consumer last changed in a way that a late command must not undo, ms since the epoch. 0: lateness does not
- * matter. That is so if the command names a version, releases a lease, or comes from the holder and does not move backwards.
+ * When the consumer last changed in a way that a late command must not undo, ms since the epoch. 0: the command does no harm if
+ * it is late, because it names a version, or releases a lease, or comes from the holder and does not move the position back.
  */
 export function consumerChangedAt(
   { consumer: name, expectedVersion, holder, position, leaseMs }: ConsumerCommand,
@@ -52,7 +52,7 @@ export function consumerChangedAt(
 ): number {
   const key = consumerKey(name);
   const document = view.document(id, key);
-  // The version 0 does not tell a consumer that never existed from one that was deleted.
+  // An expected version does not help here: a deleted consumer has version 0, like a consumer that never existed.
   if (document === null) return view.documentChangedAt(id, key);
   const isRelease = position === null && leaseMs === 0;
   if (expectedVersion !== null || isRelease) return 0;
@@ -74,8 +74,8 @@ function consumerRefusal(
   const lease = leaseAt(consumer, now);
   const version = consumer?.version ?? 0;
   if (lease !== null && lease.holder !== holder) return { reason: "lease-held", lease };
-  // Another client may have had the lease since, and moved the position. So a move as the holder, without taking the
-  // lease again, needs the lease to be in force.
+  // After a lease has ended, another client may have taken it and moved the position. So a holder can move the position only
+  // while its lease is in force, or if it takes the lease again.
   const movesUnder = holder !== null && position !== null && (leaseMs ?? 0) === 0;
   if (lease === null && movesUnder) return { reason: "lease-held", lease };
   if (expectedVersion !== null && expectedVersion !== version) return { reason: "version-mismatch", version };

@@ -34,13 +34,13 @@ import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
 export function decideRestore({ name, from, step }: RestoreCommand, view: LogView, now: number): Decision {
   const life = view.life(name);
   const isOurs = life?.state.restored?.from === from;
-  // A log that was deleted before it was whole begins again.
+  // If the log was deleted before it was whole, its restore begins again.
   const isThere = isOurs && !(life.deleted && isIncomplete(life));
   if (!isThere)
     return step.kind === "begin" ? begin(name, from, step, view, now) : refuse({ reason: "log-not-found" });
   const tail = view.tail(life.id);
   if (step.kind === "begin" || !isIncomplete(life)) return progress(tail.seq, !isIncomplete(life));
-  // The entries get the times of the records, so that later records can keep theirs.
+  // The entries get the times of the records, not the current time. So later records can keep their own times.
   const subject = { life, tail, view, now: tail.timestamp };
   switch (step.kind) {
     case "batch":

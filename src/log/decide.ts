@@ -32,8 +32,8 @@ import {
 import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
 
 /**
- * Decides `command` by the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since the
- * epoch. `beganAt` is when the client's request began, at the latest, on the same clock.
+ * Decides `command` against the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since the
+ * epoch. `beganAt` is the latest time at which the client's request can have begun, on the same clock.
  *
  * A late command changes nothing if something newer has happened since it began. Its client may have sent it again and had
  * the answer long ago, and others may have changed the log since. The log may even be deleted, and its name in use again.
@@ -46,7 +46,7 @@ export function decide(command: Command, view: LogView, now: number, beganAt = n
 
 /** Whether the log changed after `beganAt`, so that the command can't have been meant for the log as it is now. */
 export function isOvertaken(command: Command, view: LogView, now: number, beganAt: number): boolean {
-  // Any time is right to delete a log whose time is over. The steps of a restore name the life that they are for.
+  // It is never too late to delete an expired log. The steps of a restore name the life that they are for.
   if (beganAt >= now || command.kind === "renew") return false;
   const life = view.life(command.name);
   if (life === null || (command.kind === "restore" && command.step.kind !== "begin")) return false;
@@ -117,8 +117,8 @@ function decideCreate(command: CreateCommand, view: LogView, now: number): Decis
   const before = newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond);
   const beyond = toSeq(before);
   if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond });
-  // A new life continues where the old ones ended, so that an old position never means a new record. It does not
-  // continue their time: an earlier clock may have been wrong.
+  // A new life continues where the old ones ended, so that an old position never means a new record. Its timestamps do not
+  // depend on the old lives: an earlier clock may have been wrong.
   return begin(command, { ...plainState(beyond, now), ...command.settings });
 }
 
@@ -191,7 +191,7 @@ function decideFork(
   if (lineage.length > FORK_DEPTH_MAX) return refuse({ reason: "fork-too-deep", depthMax: FORK_DEPTH_MAX });
   const { sourceName, subOffset } = asked;
   const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLife(source) };
-  // The time of the source may lie in the future. Late commands are judged by this leader's clock.
+  // The source's timestamp may be in the future. So `changedAt`, which detects late commands, uses this leader's clock.
   const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });
 }

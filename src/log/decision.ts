@@ -14,8 +14,8 @@ import {
 import type { Life, LogView, Tail } from "./view.ts";
 
 /**
- * The leader's decision on a command. The caller learns of it only once all entries that it was based on are committed
- * in the leader's term.
+ * The leader's decision on a command. It is based on the entries so far, and the caller learns of it only once all of them are
+ * committed in the leader's term.
  */
 export type Decision = Proposal | Answered;
 

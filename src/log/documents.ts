@@ -3,15 +3,16 @@ import type { Consumer, Lease } from "./outcome.ts";
 import { pack, toList, toNatural, toNullable, toPosition, toText, unpack } from "./packed.ts";
 import type { Document, LogView } from "./view.ts";
 
-/** The part of a consumer that its document holds. Its version is the document's. */
+/** The part of a consumer that its document holds. The consumer's version is the document's version. */
 type StoredConsumer = Omit<Consumer, "version">;
 
 /** A new leader's clock may be behind by a tenth of the lease. */
 const clockTolerance = 1.1;
 
 /**
- * Whether a lease of `ms` that ends at `until` is in force. If its end is much further away than `ms`, a clock that was
- * ahead took it, and it is over. So no wrong clock can make a lease last much longer than was asked for.
+ * Whether a lease of `ms` that ends at `until` is in force. If its end is much further away than `ms`, the leader that gave the
+ * lease had a clock that was ahead. Such a lease counts as over. So no wrong clock can make a lease last much longer than was
+ * asked for.
  */
 export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: number): boolean =>
   now < until && until - now <= ms * clockTolerance;
@@ -43,7 +44,7 @@ function toLease(value: unknown): Lease {
 
 /** What a tenant may use. Null: no such limit. */
 export interface Limits {
-  /** Batches of records. The appends of a whole second may come at once. */
+  /** Counts batches, not records. The appends of a whole second may come at once. */
   readonly appendsPerSecond: number | null;
   /** See `Usage`. */
   readonly bytes: number | null;
@@ -70,7 +71,7 @@ export interface Usage {
 /** The bytes that each log and each consumer counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
 
-/** The document that stores limits. Its key in `TENANTS_LOG` is their prefix. */
+/** The document that stores limits. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
 export const encodeLimits = ({ appendsPerSecond, bytes, logs, subscriptions }: Limits): Uint8Array =>
   pack([appendsPerSecond, bytes, logs, subscriptions]);
 

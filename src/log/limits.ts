@@ -28,7 +28,7 @@ export const TTL_SECONDS_MAX = 3_155_760_000;
 /** The last ms of the year 9999, since the epoch: no later time has an RFC 3339 timestamp. */
 export const EXPIRES_AT_MAX = 253_402_300_799_999;
 
-/** Logs that hold records of a fork, not counting the fork itself. */
+/** Ancestors of a fork: its source, the source's source, and so on. */
 export const FORK_DEPTH_MAX = 64;
 
 /** Characters of a consumer's name. */
@@ -50,7 +50,7 @@ export const RESTORED_SEQ_MAX = 2 ** 52;
 export const LEASE_MS_MAX = 86_400_000;
 
 /**
- * How long after an append a retry of the producer's last batch is recognized at least, ms, even if its records are trimmed.
+ * A retry of a producer's last batch is recognized for at least this long after the append, ms, even if its records are trimmed.
  * While the log has the records, a retry is always recognized.
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;

@@ -42,7 +42,7 @@ export interface Created {
   /** Whether this command created the log; false if it existed already. */
   readonly fresh: boolean;
   readonly tail: Seq;
-  /** Bytes of the batches that are not trimmed, without those of a fork's source. */
+  /** Bytes of the batches that are not trimmed. For a fork, the batches of its source don't count. */
   readonly bytes: number;
   /** Timestamp of the log's last entry, ms since the epoch. */
   readonly timestamp: number;
@@ -63,7 +63,7 @@ export interface Appended {
   readonly duplicate: boolean;
   /** The producer's newest batch of this epoch; null for an append without a producer. */
   readonly producerSeq: number | null;
-  /** Whether the log is sealed now. */
+  /** Whether the log is closed now. */
   readonly closed: boolean;
 }
 
@@ -72,7 +72,7 @@ export interface Altered {
   readonly kind: "altered";
   readonly tail: Seq;
   readonly state: LogState;
-  /** A producer's retry of the batch that had sealed the log. */
+  /** A producer's retry of the batch that had closed the log. */
   readonly duplicate: boolean;
 }
 
@@ -144,7 +144,7 @@ export type Refusal =
       readonly tail: Seq;
       readonly fencingToken: string | null;
     }
-  /** `fencingToken` was not the log's. */
+  /** The command's fencing token was not the log's token. */
   | { readonly reason: "fenced"; readonly fencingToken: string | null; readonly tail: Seq }
   /** A newer epoch of the producer has appended. */
   | { readonly reason: "stale-producer-epoch"; readonly epoch: number }

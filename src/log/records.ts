@@ -6,7 +6,7 @@ import type { Batch } from "./types.ts";
 export interface LogRecord {
   readonly format: RecordFormat;
   readonly headers: RecordHeaders;
-  /** UTF-8 of a text; of a JSON value, as it was written; any bytes of a binary record. */
+  /** A text in UTF-8, a JSON value in UTF-8 exactly as it was written, or the bytes of a binary record. */
   readonly value: Uint8Array;
 }
 
@@ -16,7 +16,7 @@ export type RecordFormat = "text" | "json" | "binary";
 /** Positions in this list are stored: add only at the end. */
 const recordFormats: readonly RecordFormat[] = ["text", "json", "binary"];
 
-/** Texts by name, each name once. */
+/** Pairs of a name and a value. No name appears twice. */
 export type RecordHeaders = readonly (readonly [name: string, value: string])[];
 
 const utf8 = new TextEncoder();
@@ -59,7 +59,7 @@ export function recordBytes({ headers, value }: LogRecord): number {
 /** Room for the head of a batch: the tag of an array, its length in four bytes, and the format. */
 const headBytes = 6;
 
-/** The most bytes that a record without headers needs beside its value. */
+/** The most bytes that a record without headers needs in addition to its value. */
 const framingBytes = 7;
 
 /**
@@ -103,7 +103,7 @@ export class BatchWriter {
     this.#out.bytes(batch.rest());
   }
 
-  /** The number of records comes first but is known last. So the head is written to end where the records begin. */
+  /** The number of records comes first but is known last. So the head is written last, directly before the records. */
   finish(): Batch {
     const head = headOf(this.#count);
     const start = headBytes - head.length;
@@ -221,7 +221,10 @@ export class BatchReader {
     throw new CodecError("an array is missing");
   }
 
-  /** Reads the length after a tag. The tag `first` means a length of one byte, and the next two tags mean two and four. */
+  /**
+   * Reads the length after a tag. The length takes one byte after the tag `first`, two after `first + 1`, and four after
+   * `first + 2`.
+   */
   #sized(tag: number, first: number): number {
     switch (tag - first) {
       case 0:

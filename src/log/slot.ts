@@ -1,7 +1,7 @@
 import crc32c from "crc-32/crc32c.js";
 import type { Life } from "./view.ts";
 
-/** The number of slots. Each log is in one, so that Raft groups can divide a cluster's logs by ranges of slots (decision 23). */
+/** The number of slots. Each log has a slot, so that Raft groups can divide a cluster's logs by ranges of slots (decision 23). */
 export const SLOTS = 0x1_0000;
 
 /**

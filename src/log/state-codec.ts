@@ -36,7 +36,7 @@ export function encodeLogState(state: LogState): Uint8Array {
     restored && [restored.from, restored.denseFrom, restored.until],
     archived,
     [archive.afterBytes, archive.afterAgeMs],
-    // Most logs never change, and three timestamps would almost double the size of their state.
+    // Most logs never change their state, and three timestamps would almost double the size of their state.
     isAsCreated ? null : [changedAt.life, changedAt.fencingToken, changedAt.settings],
   ]);
 }

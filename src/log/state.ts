@@ -100,7 +100,7 @@ export const plainAppend: Required<AppendParts> = {
   closes: false,
 };
 
-/** A command that appends a batch, with no conditions but those in `parts`. */
+/** A command that appends a batch, with only the conditions in `parts`. */
 export function appendCommand(
   name: string,
   { count, records }: Batch,

@@ -13,7 +13,7 @@ export function sweep(subject: Subject): LogEntry | null {
   return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
 }
 
-/** The first record that retention keeps. By age and by bytes, whole batches are trimmed, as long as enough is left. */
+/** The first record that retention keeps. The bounds on age and on bytes trim only whole batches, and only if enough is left. */
 function firstRetained(subject: Subject): Seq {
   const { life, tail, now } = subject;
   const { ageMs, bytes, records } = life.state.retention;
@@ -24,11 +24,14 @@ function firstRetained(subject: Subject): Seq {
   return toSeq(Math.max(...bounds));
 }
 
-/** The first record whose batch is not `isBefore`. A fork's inherited records are trimmed together with its own first batch. */
+/**
+ * The first record of the first batch for which `isBefore` is false. A fork's inherited records are trimmed together with its
+ * own first batch.
+ */
 function firstNot({ life, tail, view }: Subject, isBefore: (batch: BatchMark) => boolean): Seq {
   const { start, earliest } = life.state;
   const from = Math.max(start, earliest);
-  // Usually even the oldest batch stays, and one row shows that.
+  // Usually even the oldest batch stays. Checking that first reads only one row.
   const oldest = from < tail.seq ? view.batchAt(life.id, from) : null;
   if (oldest !== null && !isBefore(oldest)) return earliest;
   const first = seek({ log: life.id, from, until: tail.seq }, view, isBefore);
@@ -43,8 +46,8 @@ export interface Span {
 }
 
 /**
- * The first record of the span whose batch is not `isBefore`, or the span's end. If `isBefore` is false for a batch, it
- * must be false for all later ones. A binary search: it looks at as many batches as the span's length has bits.
+ * The span's first record in a batch for which `isBefore` is false, or the span's end. If `isBefore` is false for a batch, it
+ * must be false for all later ones. A binary search: it looks at about log2(until - from) batches.
  */
 export function seek(
   { log, from, until }: Span,
@@ -53,7 +56,7 @@ export function seek(
 ): Seq {
   let low = from;
   let high = until;
-  // All batches before `low` are `isBefore`. The batch at `high` is not.
+  // `isBefore` is true for all batches before `low`, and false for the batch at `high`.
   while (low < high) {
     const batch = view.batchAt(log, low + Math.floor((high - low) / 2));
     if (batch !== null && isBefore(batch)) low = batch.start + batch.count;

@@ -26,7 +26,7 @@ export interface Settings {
   readonly archive: ArchiveRule;
   /** Sliding: the log is deleted when it was neither read nor written for this long, s; null: never. */
   readonly ttlSeconds: number | null;
-  /** When it is deleted in any case, ms since the epoch; null: never. */
+  /** When the log is deleted in any case, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
 }
 
@@ -46,9 +46,9 @@ export interface ArchiveRule {
   readonly afterAgeMs: number | null;
 }
 
-/** The state of a life of a log, without its records. An entry that changes any of it holds all of it. */
+/** The state of a life of a log, without its records. An entry that changes the state contains the whole state. */
 export interface LogState extends Settings {
-  /** Its first sequence number; for a fork, that of its own first record. */
+  /** The first sequence number of this life. For a fork: the number of the first record that it does not inherit. */
   readonly start: Seq;
   /** No earlier life of the name had a record at or beyond this number. */
   readonly beyond: Seq;
@@ -60,23 +60,23 @@ export interface LogState extends Settings {
   readonly trimmedBytes: number;
   /** Its records before this one are in volumes, unless they were trimmed. */
   readonly archived: Seq;
-  /** The log is sealed permanently. */
+  /** The log is closed permanently. */
   readonly closed: boolean;
-  /** The producer's batch that sealed it; null if none did. */
+  /** The producer's batch that closed it; null if none did. */
   readonly closedBy: ProducerTuple | null;
   /** An append with another token is refused. */
   readonly fencingToken: string | null;
   /** The last sequence that a writer gave. The next must be greater. */
   readonly writerSeq: string | null;
   readonly fork: Fork | null;
-  /** Null for a log that began here. */
+  /** Null for a log that was not restored. */
   readonly restored: Restored | null;
   readonly changedAt: ChangeTimes;
 }
 
 /** When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the leader at that time. */
 export interface ChangeTimes {
-  /** This life of the log began, or ended. */
+  /** When this life of the log began or ended. */
   readonly life: number;
   readonly fencingToken: number;
   /** `retention` and `archive`. */
@@ -97,12 +97,14 @@ export interface Restored {
 export interface Fork {
   readonly source: LogId;
   readonly sourceName: string;
-  /** As in the request: a record of the source, and how far beyond it. */
+  /** As in the request: `anchor` is a record of the source, and the fork branches off `subOffset` beyond it. */
   readonly anchor: Seq;
   readonly subOffset: number;
-  /** The source's own sources first, the source last. Each holds the records from where the one before ends. */
+  /**
+   * The fork's ancestors, from the oldest to its direct source. Each holds the records from the previous ancestor's `until` on.
+   */
   readonly lineage: readonly Ancestor[];
-  /** The slot of the first of these logs: a family stays together. */
+  /** The slot of the oldest ancestor, so that a log and all its forks stay together. */
   readonly slot: number;
 }
 
@@ -128,7 +130,7 @@ export interface CreateCommand {
   readonly kind: "create";
   readonly name: string;
   readonly settings: Settings;
-  /** Sealed as soon as it holds `batch`. */
+  /** Closed as soon as it holds `batch`. */
   readonly closed: boolean;
   /** Its first records; null: none. */
   readonly batch: Batch | null;
@@ -178,9 +180,9 @@ export interface AppendCommand extends Batch {
   readonly fencingToken: string | null;
   /** Append only to a log of this media type. */
   readonly contentType: string | null;
-  /** Append only if it is greater than the log's last one, byte by byte. */
+  /** Append only if this is greater than the log's last `writerSeq`, compared byte by byte. */
   readonly writerSeq: string | null;
-  /** Seal the log with this batch. */
+  /** Close the log with this batch. */
   readonly closes: boolean;
 }
 
@@ -191,7 +193,7 @@ export interface TrimCommand {
   readonly before: number;
 }
 
-/** Seals a log permanently. */
+/** Closes a log permanently. */
 export interface CloseCommand {
   readonly kind: "close";
   readonly name: string;
@@ -225,9 +227,9 @@ export interface ConsumerCommand {
   readonly kind: "consumer";
   readonly name: string;
   readonly consumer: string;
-  /** The next record that it wants; null: unchanged. */
+  /** The next record that the consumer wants; null: unchanged. */
   readonly position: number | null;
-  /** Only if this is its version; 0: only if there is none yet; null: any. */
+  /** Only if this is the consumer's version; 0: only if the consumer does not exist yet; null: any. */
   readonly expectedVersion: number | null;
   /** The caller. It must be the holder while there is a lease. */
   readonly holder: string | null;
@@ -241,13 +243,13 @@ export interface DocumentCommand {
   readonly name: string;
   readonly key: string;
   readonly value: Uint8Array | null;
-  /** Only if this is its version; 0: only if there is none; null: any. */
+  /** Only if this is the document's version; 0: only if the document does not exist; null: any. */
   readonly expectedVersion: number | null;
 }
 
 /**
- * A step of restoring a log, whose records keep their positions, times and producers. Until the last step, only such
- * commands can change the log. A step that was done already changes nothing.
+ * A step of restoring a log. The records keep their positions, times and producers. Until the last step, only restore commands
+ * can change the log, but it can be deleted. A step that was done already changes nothing.
  */
 export interface RestoreCommand {
   readonly kind: "restore";
@@ -263,13 +265,13 @@ export type RestoreStep = BeginStep | BatchStep | SkipStep | ConsumerStep | Fini
 /** Creates the log, unless the same file has created it. */
 export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdAt" | "contentType"> {
   readonly kind: "begin";
-  /** Its source must come from the same file, and have the records before `start`. */
+  /** The fork's source must come from the same file, and have the records before `start`. */
   readonly fork: Omit<Fork, "source" | "lineage" | "slot"> | null;
   /** Lets old records be archived while newer ones still come. Undefined: the cluster's rule. */
   readonly archive?: ArchiveRule | undefined;
 }
 
-/** Appends a batch. `records` is empty if they are trimmed, and only the producer's position is known. */
+/** Appends a batch. If its records were trimmed, `records` is empty, and only the producer's position is known. */
 export interface BatchStep extends StoredBatch {
   readonly kind: "batch";
   readonly producer: ProducerTuple | null;
@@ -295,13 +297,13 @@ export interface FinishStep {
   readonly state: FinalState;
   /** The time of the log's last entry. A time to live begins again. */
   readonly timestamp: number;
-  /** The batch without records that sealed the log; null if none did. */
+  /** The batch without records that closed the log; null if none did. */
   readonly producer: ProducerTuple | null;
-  /** Only the name is left, so that its next life continues there. */
+  /** The log was deleted. Only its name and its end are left, so that the next life continues at that end. */
   readonly deleted: boolean;
 }
 
-/** The part of the state that is set last, because it could refuse or trim the records before. */
+/** The part of the state that is set last, because it could refuse or trim the records of the earlier steps. */
 export type FinalState = Omit<
   LogState,
   | "start"
@@ -315,7 +317,7 @@ export type FinalState = Omit<
   | "changedAt"
 >;
 
-/** A replicated entry: a command in which the leader has decided all that could differ between nodes. */
+/** A replicated entry: a command after the leader has decided everything that could differ between nodes. */
 export type LogEntry = CreateEntry | AppendEntry | AlterEntry | DeleteEntry | DocumentEntry | ArchiveEntry;
 
 interface EntryBase {
@@ -327,7 +329,7 @@ interface EntryBase {
   readonly bytes: number;
 }
 
-/** Begins a life of a log, whose id is this entry's Raft index. `start` continues where an earlier life ended. */
+/** Begins a life of a log. The life's id is this entry's Raft index. `start` continues where an earlier life ended. */
 export interface CreateEntry extends EntryBase {
   readonly kind: "create";
   readonly name: string;
@@ -386,7 +388,7 @@ export interface Volume {
   readonly term: Term;
   readonly from: Seq;
   readonly until: Seq;
-  /** Bytes of this life's batches up to its end. */
+  /** Bytes of this life's batches up to the volume's end. */
   readonly bytes: number;
   /** The timestamp of its last batch. */
   readonly timestamp: number;

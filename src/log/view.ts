@@ -19,7 +19,7 @@ export interface Tail {
   readonly timestamp: number;
 }
 
-/** A batch that a producer has appended. A batch without records has sealed the log. */
+/** A batch that a producer has appended. If it has no records, it is the producer's command that closed the log. */
 export interface ProducerBatch {
   readonly index: Index;
   readonly term: Term;
@@ -60,7 +60,7 @@ export interface LogView {
   tail(log: LogId): Tail;
   /** The batch of this life that holds a record; null if there is none. */
   batchAt(log: LogId, seq: number): BatchMark | null;
-  /** At most `limit` volumes of this life, in order. The first holds record `from`, or else is the next after it. */
+  /** At most `limit` volumes of this life, in order. They begin with the first volume that ends after record `from`. */
   volumes(log: LogId, from: number, limit: number): readonly Volume[];
   /** The newest batch of a producer by (epoch, seq). */
   lastBatch(log: LogId, producer: string): ProducerBatch | null;
@@ -87,7 +87,7 @@ export function presentLife(log: LogId, view: LogView): Life | null {
 
 /**
  * The first record that can still be read from this log, also through forks. Infinite if none can. `known` caches the
- * results for one view. Share it between calls, or each source in a chain looks at the same forks again.
+ * results for one view. Share it between calls: otherwise the same forks are examined again for each source in a chain.
  */
 export function firstNeeded(log: LogId, view: LogView, known = new Map<LogId, number>()): number {
   const first = known.get(log) ?? findNeeded(log, view, known);

@@ -2,9 +2,9 @@ import type { Raft } from "../raft/raft.ts";
 import type { Host } from "./host.ts";
 
 /**
- * Delays the alarm of a node that has just woken. Most nodes sleep again after a moment. An alarm costs a write, and a
- * request when it rings, so a timer does its work at first. If the timer is lost with the memory, the next event sets the
- * alarm, as in a cluster whose leader dies while it is asleep.
+ * Delays the alarm of a node that has just woken. Most nodes sleep again after a moment. An alarm costs a write, and a request
+ * when it rings, so at first a timer replaces it. If the timer is lost with the object's memory, the next event sets the alarm. A
+ * sleeping cluster whose leader dies also waits for the next event.
  */
 export class BriefWake {
   readonly #raft: Raft;

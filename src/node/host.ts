@@ -44,7 +44,7 @@ export interface Host {
  * and calls back once, in bounded time. A call that failed may still take effect, also much later.
  */
 export interface ObjectStore {
-  /** Writes an object, unless one has this name. Only `get` can tell whether the write succeeded. */
+  /** Writes an object, unless an object with this name exists. Only `get` can tell whether the write succeeded. */
   put(name: string, bytes: Uint8Array, done: () => void): void;
   /** A range of an object; null: it can't be read now, or there is no such object. */
   get(name: string, offset: number, length: number, done: (bytes: Uint8Array | null) => void): void;

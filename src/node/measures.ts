@@ -15,7 +15,7 @@ import {
 } from "../transport/protocol.ts";
 import type { Counters, Durations, MemberMeasures, ObjectMeasures } from "../transport/status.ts";
 
-/** A request from its arrival on. */
+/** A request that is measured from its arrival to its answer. */
 interface MeasuredRequest {
   /** Whether the node handed it on. The leader then counts the result. */
   isHandedOn: boolean;
@@ -53,7 +53,7 @@ export class NodeCounters implements Counters {
     this.#now = now;
   }
 
-  /** The counts so far. Each present peer starts at 0 lost calls, as each reason of a failure does. */
+  /** The counts so far. The lost calls of each present peer start at 0, for the same reason as `#failures`. */
   measures({ id, configuration }: State) {
     const peers = membersOf(configuration).filter((peer) => peer !== id);
     return {
@@ -182,7 +182,7 @@ class Histogram implements Durations {
   }
 }
 
-/** A round trip is the shortest of this many last calls to a peer. Longer ones include a disk or a busy node. */
+/** The round trip to a peer is the shortest of its last `callsMax` calls. Longer calls include a disk or a busy node. */
 const callsMax = 16;
 
 /** The storage of a Durable Object, whose cursors say what is billed. */
@@ -275,7 +275,7 @@ export class ObjectCounters {
   }
 }
 
-/** The log line for a traced request: what was asked, and what came of it at this node. Null: it has no trace. */
+/** The log line for a traced request: what was asked, and the result at this node. Null: the request has no trace. */
 export function servedLine(
   request: Request,
   answer: Answer,

@@ -78,8 +78,8 @@ export class Member {
   /** The output of the current cycle. */
   #outbox = new Outbox();
   /**
-   * What the current cycle has written. `before`: something that precedes its messages. `behind`: only entries, which follow
-   * them. `removed`: nothing, but it removed rows.
+   * What the current cycle has written. `before`: something that is stored before the messages are sent. `behind`: only entries,
+   * which are stored after the messages are sent. `removed`: the cycle only removed rows.
    */
   #wrote: "before" | "behind" | "removed" | null = null;
   /** Writes that are not durable yet. */
@@ -201,7 +201,7 @@ export class Member {
     this.#enter(() => this.raft.unreachable(peer));
   }
 
-  /** Serves a request. Returns a function that gives it up if its caller is gone. */
+  /** Serves a request. Returns a function that gives the request up, for when its caller is gone. */
   request(asked: Request, timeoutMs: number, mayHandOn: boolean, give: (answer: Answer) => void): () => void {
     const request = withConsistency(asked, this.raft.state.commitIndex);
     const measured = this.counters.arrived(request, give);
@@ -209,7 +209,7 @@ export class Member {
     const isOut = this.replica.isOut && request.kind !== "recover";
     const refusal = isOut ? "not-leader" : this.#load.refusal(request, this.#waiting.unconfirmed);
     if (refusal !== null) {
-      // If nothing else arrives, only this can notice that the alarm was lost.
+      // If nothing else arrives, only this call can notice that the alarm was lost.
       this.armAlarm();
       measured.answer({ kind: "failure", reason: refusal, leader: this.raft.state.leader });
       return () => {};
@@ -224,7 +224,7 @@ export class Member {
       admitted.served();
       const { length } = this.#parts.joining;
       serve(waitedMs);
-      // An append that waits for others is written together with the end of a sleep, as one row.
+      // If the append waits for others, nothing is written yet. So the append and the end of a sleep cost one row together.
       if (this.#parts.joining.length <= length) this.#take(null);
     });
     return () => ticket.answer(ticket.ifLate());
@@ -322,7 +322,7 @@ export class Member {
     this.#drain();
   }
 
-  /** Inputs that arrive while a write is under way wait for it together. */
+  /** Runs a cycle, unless a write is under way. Inputs that arrive during a write wait, and then form one cycle. */
   #drain(): void {
     if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
   }
@@ -336,16 +336,16 @@ export class Member {
     this.#outbox = outbox;
     const { commitIndex } = this.raft.state;
     try {
-      // Each write is atomic, and a crash between two of them is no worse than one after both.
+      // Each write is atomic, and a crash between two writes is no worse than a crash after both.
       this.#run(inputs);
     } catch (error) {
-      // What a superseded object hears may contradict what it knows.
+      // The cause may be that a newer instance has replaced this one: then messages can contradict this instance's state.
       this.#storage.assertCurrent();
       throw error;
     }
-    // A newer instance of this object may have voted in a later term. Then this one must not confirm reads, answer peers, or
-    // tell of commits. A write detects that too. For messages that only bring entries, a write just after them is soon
-    // enough.
+    // A newer instance of this object may have voted in a later term. Then this instance must not confirm reads, answer peers, or
+    // report commits. Every write also detects a newer instance. If the messages only bring entries, the write just after them
+    // detects it soon enough.
     const isNews = this.#wrote === null || this.raft.state.commitIndex > commitIndex;
     const isProved = this.#wrote === "before" || this.#wrote === "removed";
     if (isNews && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();
@@ -369,7 +369,7 @@ export class Member {
     const maySleep = this.raft.maySleep(this.now());
     if (maySleep) this.#doChores(true);
     this.#notifier.review();
-    // If this node died while it tells, the others must be awake to tell instead.
+    // If this node dies while it notifies the deliverer, the other nodes must be awake to do that instead.
     const isBusy = this.#notifier.isTelling || this.#archiving.some((worker) => worker.isBusy);
     this.raft.replicate(this.now(), maySleep && !isBusy && this.#compaction.isDone);
     this.#take(null);
@@ -386,7 +386,7 @@ export class Member {
     if (!this.#compaction.removeDead()) return;
     this.#storageLimit.gauge.removed();
     this.#logs.forget();
-    // Nobody waits for the disk then, and so the next removal comes after a pause.
+    // A cycle that only removes rows does not wait for the disk. So a pause comes before the next removal.
     this.#wrote ??= "removed";
     if (!this.#compaction.isClean) this.#removeMoreSoon();
   }
@@ -402,8 +402,8 @@ export class Member {
   }
 
   /**
-   * Takes the output of consensus, and writes it. The next input sees the write at once, even if it is stored after the
-   * messages.
+   * Takes the output of consensus, and writes it. The next input sees the write at once, even if the write is stored only after
+   * the messages are sent.
    */
   #take(reply: MessageReply | null): void {
     const { persist, afterPersist } = this.raft.ready();
@@ -423,7 +423,7 @@ export class Member {
     this.#outbox.add(afterPersist, reply);
   }
 
-  /** Adds the notes to the write of a leader that falls asleep, because it may lose its memory before it wakes. */
+  /** Adds the notes to the write of a leader that falls asleep, because the leader may lose its memory before it wakes. */
   #withNotes(persist: Persist): Write {
     const { role, sleepMark } = this.raft.state;
     if (role.name !== "leader" || sleepMark === null || persist.sleep === null) return persist;
@@ -432,7 +432,7 @@ export class Member {
   }
 
   /**
-   * A candidate's vote for itself and a leader's own copy count when they are durable. New requests gather meanwhile. A
+   * A candidate's vote for itself and a leader's own copy count only when they are durable. New requests gather meanwhile. A
    * follower need not wait: the output gate holds back its answers.
    */
   #awaitDisk(): void {

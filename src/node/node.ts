@@ -51,9 +51,9 @@ export class Node {
   }
 
   /**
-   * The members to ask, if their configuration is newer than the caller's; else null. A configuration that is never
-   * committed does no harm: it also names the voters of the one before, unless a committed joint configuration has
-   * already removed them.
+   * The members to ask, if their configuration is newer than the caller's; else null. A configuration that is never committed
+   * does no harm: it also names the voters of the previous configuration, unless a committed joint configuration has already
+   * removed them.
    */
   membersAfter(known: ConfigurationMark): Members | null {
     const state = this.#member?.raft.state;
@@ -85,8 +85,8 @@ export class Node {
   }
 
   /**
-   * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). Messages of a working
-   * peer show a prepared node that its cluster has started.
+   * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that is only prepared
+   * starts now, because the messages show that its cluster has started.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     this.start();
@@ -100,8 +100,8 @@ export class Node {
   }
 
   /**
-   * Serves a request, and calls `answer` exactly once. `mayHandOn`: the request may go to the leader, if this node does not
-   * lead. Returns a function that gives the request up if its caller is gone.
+   * Serves a request, and calls `answer` exactly once. `mayHandOn`: the request may go to the leader, if this node does not lead.
+   * Returns a function that gives the request up, for when its caller is gone.
    */
   request(
     request: Request,
@@ -114,7 +114,7 @@ export class Node {
     return () => {};
   }
 
-  /** The replica to read here at once; null while the node takes no part in a cluster. */
+  /** The replica, which serves reads from this node's rows at once; null while the node takes no part in a cluster. */
   get replica(): Replica | null {
     return this.#member?.replica ?? null;
   }

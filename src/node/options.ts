@@ -34,7 +34,7 @@ const defaults: NodeVars = {
   ARCHIVE_VOLUME_BYTES: "8388608",
 };
 
-/** Options that are the same for all nodes. The rank of each follows from its region. */
+/** Options that are the same for all nodes. The rank of each node follows from its region. */
 export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** Preferred regions of the leader, the best first. */
   readonly leaderRegions: readonly string[];
@@ -45,15 +45,15 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly requestsMax: number;
   /** The most reads among these requests. */
   readonly readersMax: number;
-  /** The part of a node's time that a tenant gets beside others: see `Pace`. */
+  /** The part of a node's time that a tenant gets while other tenants use the node too: see `Pace`. */
   readonly tenantShare: number;
   /** How many committed entries are kept for slow followers. The tail grows to twice that before it is cut. */
   readonly tailEntries: number;
   /** The same bound in bytes. */
   readonly tailBytes: number;
-  /** The most dead rows that one cycle judges or removes. */
+  /** The most dead rows that one cycle checks or removes. */
   readonly deadRowsMax: number;
-  /** How large the storage of a node can get, with a reserve that records don't use. */
+  /** How large the storage of a node can get, including a reserve that records don't use. */
   readonly storageBytesMax: number;
   readonly archive: ArchiveOptions;
 }
@@ -61,7 +61,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
 /** A new node takes about 100 kB. */
 const storageBytesMin = 1_000_000;
 
-/** Leadership moves to a member that carries this many windows. After a move it stays for twice as many. */
+/** Leadership moves to a member that carries this many windows. After a move it stays for twice as many windows. */
 const writersWindows = 6;
 
 /** Reads the options from variables. Throws if one is invalid: a node must not guess its timing. */
@@ -97,7 +97,7 @@ export function optionsFrom(given: Partial<NodeVars>): NodeOptions {
 /** A volume is read in parts, so that a page does not need all of it. */
 const partBytesMax = 1_048_576;
 
-/** A node holds a volume twice while it writes it, and an object has 128 MB of memory. */
+/** A node holds two copies of a volume while it writes the volume, and a Durable Object has 128 MB of memory. */
 const volumeBytesMax = 33_554_432;
 
 function archiveOptions(vars: NodeVars): ArchiveOptions {

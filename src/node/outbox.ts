@@ -59,7 +59,7 @@ export class Outbox {
   }
 }
 
-/** Only answers may go back with a call: the peer would not process other messages there. */
+/** Only answers may go back with a call: the peer would not process other messages in a reply. */
 function isAnswer({ type }: Message): boolean {
   return !questions.has(type);
 }

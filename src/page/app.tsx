@@ -15,7 +15,7 @@ import {
 } from "./session.ts";
 import { DialogHost } from "./widgets.tsx";
 
-/** The frame: the navigation, and below it one view, or the question for a token. */
+/** The frame: the navigation, and below it one view or the form that asks for a token. */
 export function App() {
   const [name = "", ...rest] = useAddress();
   const view = views.find((candidate) => candidate.name === name) ?? views[0];
@@ -121,7 +121,7 @@ function ClusterChoice({ chosen, onChoose }: ClusterChoiceProps) {
   );
 }
 
-/** A view, once its script is there. */
+/** Loads the script of a view, and then shows the view. */
 function LoadedView({ view, rest }: ViewProps & { readonly view: View }) {
   const [loaded, setLoaded] = useState<{ readonly Component: ComponentType<ViewProps> } | "failed" | null>(
     null,
@@ -151,7 +151,7 @@ interface TokenFormProps {
   readonly onEnter: (token: string, isKept: boolean) => void;
 }
 
-/** Asks for a token, where authorization is on. */
+/** Asks for a token, if authorization is on. */
 function TokenForm({ reason, hadToken, onEnter }: TokenFormProps) {
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();

@@ -7,12 +7,12 @@ import { useTimberline } from "./session.ts";
 
 /** How long a node may take to say how it is, ms. A slower node counts as silent. */
 const nodeMs = 3_000;
-/** A status is old if the next one is later than this, ms. */
+/** A status counts as old if the next status is overdue by this time, ms. */
 const lateMs = 5_000;
 
 /**
- * What is known about the cluster, and whether it still holds. All parts of the page that say how the cluster is, or that
- * something is live, ask here.
+ * What is known about the cluster, and whether that is still current. Every part of the page uses this to show the cluster's
+ * health, or that something is live.
  */
 interface ClusterNow extends Asked<ClusterStatus> {
   /** Since when the API has not answered, ms since the epoch; null: it answers. */
@@ -32,7 +32,7 @@ export function useClusterNow(): ClusterNow {
 }
 
 interface WatchProps extends Pick<ClusterNow, "silentSince"> {
-  /** How often the nodes are asked, ms. That wakes none of them. */
+  /** How often the nodes are asked, ms. Asking wakes no node. */
   readonly everyMs: number;
   readonly children: ComponentChildren;
 }
@@ -59,7 +59,7 @@ export function ClusterWatch({ silentSince, everyMs, children }: WatchProps) {
 }
 
 interface VerdictProps {
-  /** Elections of the last minute, if the view counts them. Such a view also says that all is well. */
+  /** Elections of the last minute, if the view counts them. With this, the verdict is shown even if all is well. */
   readonly elections?: number;
 }
 

@@ -8,7 +8,7 @@ import { useTimberline } from "./session.ts";
 export interface Asked<T> {
   /** The last answer; undefined: there is none yet. */
   readonly value?: T;
-  /** Why the last attempt was refused or failed; undefined: it was not. `Verdict` reports an API that does not answer. */
+  /** Why the last attempt was refused or failed; undefined: no failure. `Verdict` reports an API that does not answer. */
   readonly error?: unknown;
   /** Asks again at once. */
   readonly again: () => void;
@@ -95,7 +95,7 @@ export function useAttended(): boolean {
   return known;
 }
 
-/** The pause between two questions: `everyMs`, or longer on a page that nobody uses. */
+/** The pause between two requests: `everyMs`, or longer on a page that nobody uses. */
 export function usePace<T extends number | undefined>(everyMs: T): T | number {
   return useAttended() || everyMs === undefined ? everyMs : unattendedEveryMs;
 }
@@ -111,7 +111,7 @@ interface Kept<T, H> {
   readonly last?: Look<T>;
 }
 
-/** A history for each client, which outlives the view that shows it. */
+/** One history for each client. A history outlives the view that shows it. */
 export type Histories<T, H> = WeakMap<Timberline, Kept<T, H>>;
 
 /** A history that `add` builds from each pair of successive answers. A view that is opened again continues its history. */

@@ -1,5 +1,5 @@
 /**
- * How often the page asks. Each question is billed: a status each second would use up the free plan's daily requests in nine
+ * How often the page polls. Each request is billed: a status each second would use up the free plan's daily requests in nine
  * hours.
  */
 
@@ -9,5 +9,5 @@ export const watchMs = { nodes: 1_000, others: 5_000 };
 /** The page counts as used for this long after the last key or move of the pointer. */
 export const attendedMs = 600_000;
 
-/** How often a page that nobody uses repeats its questions. */
+/** How often a page that nobody uses repeats its requests. */
 export const unattendedEveryMs = 60_000;

@@ -44,7 +44,7 @@ export function connect(
       // A failure counts only if no answer has come since its request began.
       if (isAnswered || (!wasAborted(error) && answeredAt < now - durationMs)) onContact(isAnswered);
       if (status === 401) onRefused(messageOf(error));
-      // The first view is the cluster. Users of some logs may not see that, and begin with their logs.
+      // The first view is the cluster. A token for only some logs may not read it, so such users begin with their logs.
       if (status === 403 && /\/clusters\/[^/]+$/.test(new URL(url).pathname) && location.hash === "")
         location.replace("#/logs");
     },
@@ -73,7 +73,7 @@ function useSession(): Session {
 /** The client of the page. */
 export const useTimberline = (): Timberline => useSession().client;
 
-/** Whether the token allows an action, on a log or, without one, on the cluster. True if only the server knows. */
+/** Whether the token allows an action on a log, or on the cluster if no log is given. True if only the server knows. */
 export function useAllows(): (action: "append" | "admin", log?: string) => boolean {
   const permissions = signedPermissions(useSession().token ?? "");
   return (action, log = "") =>
@@ -83,7 +83,7 @@ export function useAllows(): (action: "append" | "admin", log?: string) => boole
 /** The prefix of the token. Empty if it is for all logs, or if only the server knows. */
 export const usePrefix = (): string => signedPermissions(useSession().token ?? "")?.prefix ?? "";
 
-/** What went wrong, in the words of the server if it has said it. */
+/** What went wrong, in the server's words if it has answered. */
 export function messageOf(error: unknown): string {
   if (error instanceof TimberlineError) return error.problem.detail;
   return error instanceof Error ? error.message : String(error);

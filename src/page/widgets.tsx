@@ -22,7 +22,8 @@ export interface Change {
 const Confirm = createContext<(change: Change) => void>(() => undefined);
 
 /**
- * Shows the dialogs of its children. Beside its button, a dialog would get the style of a table cell, and vanish with the row.
+ * Shows the dialogs of its children. A dialog that is rendered next to its button would get the style of a table cell, and would
+ * vanish with the row.
  */
 export function DialogHost({ children }: { readonly children: ComponentChildren }) {
   const [change, setChange] = useState<Change | null>(null);
@@ -145,7 +146,7 @@ export function Failure({ of: error }: { readonly of: unknown }) {
   );
 }
 
-/** A time, ms since the epoch, as its distance from now; the time itself is its title. */
+/** A time, ms since the epoch, shown as its distance from now. The tooltip has the exact time. */
 export function Time({ at }: { readonly at: number }) {
   const date = new Date(at);
   return (

@@ -9,7 +9,7 @@ import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 export function onAccepted(state: State, leader: Leader, message: AppendEntriesAccepted, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // A late answer must not cancel the news that readers wait.
+  // A late answer may set `hasReaders`, but must not clear it.
   const isLate = message.round < progress.ackedRound || message.matchIndex < progress.matchIndex;
   progress.hasReaders = message.hasReaders || (isLate && progress.hasReaders);
   if (!isLate) progress.storageBytes = message.storageBytes;
@@ -37,7 +37,7 @@ export function onInstallSnapshotResponse(
   advance(state, leader, now);
 }
 
-/** A peer that lacks compacted entries gets entries again once it holds the snapshot's last one. */
+/** A peer that is receiving a snapshot gets entries again once it holds the log up to the snapshot's index. */
 function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: Index): void {
   invariant(matchIndex <= state.lastIndex, `node ${peer} holds more than its leader`);
   if (progress.mode !== "snapshot" || matchIndex >= state.snapshot.index) acceptedUpTo(progress, matchIndex);
@@ -48,7 +48,7 @@ function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: I
 export function onRejected(state: State, leader: Leader, message: AppendEntriesRejected, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // A message that announces a commit may overtake the entries. Then the peer rejects it.
+  // A message that announces a commit may arrive before the entries. Then the peer rejects that message.
   progress.sentCommit = message.commitIndex;
   if (progress.mode === "snapshot") {
     toldOfSnapshot(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
@@ -92,7 +92,7 @@ function advance(state: State, leader: Leader, now: number): void {
   advanceMembership(state, leader, now);
 }
 
-/** Commits what a majority holds durably. Only entries of its own term are committed by counting (paper §5.4.2). */
+/** Commits what a majority holds durably. Only entries of the leader's own term are committed this way (paper §5.4.2). */
 function advanceCommit(state: State, leader: Leader): void {
   const held = reachedByMajority(
     state.configuration,

@@ -20,9 +20,9 @@ export interface Configuration {
   readonly nextId: NodeId;
   /** The term of the last forced recovery (see `forceRecovery`), or 0. A higher term means a later recovery. */
   readonly recoveryTerm: number;
-  /** Set if a lost quorum forced this configuration: what was given up. */
+  /** Set if a forced recovery made this configuration. It says which members were given up. */
   readonly forced: ForcedRecovery | null;
-  /** The newest format that later entries may have. All members understood it when it was raised. */
+  /** The newest format that later entries may have. When the leader raised it, all members understood the new format. */
   readonly format: number;
 }
 
@@ -82,7 +82,7 @@ export function votersOf({ voters, outgoing }: Configuration): readonly NodeId[]
   return [...new Set([...voters, ...outgoing])];
 }
 
-/** Whether this node's messages count at all. */
+/** Whether a node is a voter or a learner. */
 export const isMember = (configuration: Configuration, id: NodeId): boolean =>
   isVoter(configuration, id) || configuration.learners.includes(id);
 
@@ -154,8 +154,9 @@ export function bootstrapIdentity(cluster: string, id: NodeId, regions: readonly
 export type Phase = "prepared" | "started";
 
 /**
- * Whether two identities name the same node. A node that joins later may be prepared again with a newer configuration, and
- * stays the same. Not across a forced recovery: the nodes that were given up may have set up a node with that number.
+ * Whether two identities name the same node. A node that joins later may be prepared again with a newer configuration, and is
+ * still the same node. This does not hold across a forced recovery: the nodes that were given up may have set up a node with
+ * the same number.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
   const key = ({ cluster, id, region, regions, configuration }: Identity): string =>

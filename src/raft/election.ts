@@ -46,8 +46,8 @@ export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: numbe
 }
 
 /**
- * A removal is final, so a late message is still true. Only a leader that is awake ignores it: it may be completing its own
- * removal. But it must stop too if it was given up, which a newer `recoveryTerm` proves.
+ * A removal is final, so even a late `Removed` is true. Only a leader that is awake ignores the message, because it may be
+ * completing its own removal. But that leader stops too if a newer `recoveryTerm` proves that it was given up.
  */
 export function onRemoved(state: State, { recoveryTerm }: Removed, now: number): void {
   const wasGivenUp = recoveryTerm > state.configuration.recoveryTerm;
@@ -139,9 +139,9 @@ export function traceVote(
 }
 
 /**
- * Answers a request of the current term. A learner votes too: a candidate asks only the voters of its own configuration, so
- * this learner was promoted there and may not know it yet. Without its vote, a quorum of the newest configuration might be
- * unable to elect a leader.
+ * Answers a request of the current term. A learner votes too. A candidate asks only the voters of its own configuration, so a
+ * learner that is asked is a voter in that configuration, and may not know it yet. Without the learner's vote, a quorum of the
+ * newest configuration might be unable to elect a leader.
  */
 export function onRequestVote(state: State, message: RequestVote, now: number): void {
   const refusedFor = voteRefusal(state, message);
@@ -174,7 +174,7 @@ function count(
   now: number,
   win: (state: State, now: number) => void,
 ): void {
-  // A vote is never taken back: a refusal after it answers an older question.
+  // A vote is never taken back: a refusal that arrives later answers an older request.
   votes.set(from, granted || votes.get(from) === true);
   const result = electionResult(state.configuration, votes);
   if (result === "won") win(state, now);

@@ -1,11 +1,12 @@
 /**
- * The format of entries. An older version can't read a newer format, or would lose a part of it. So the format is raised
- * only when an entry needs it, and only after all members have said that they understand it. Until then a release can be
- * rolled back (decision 17).
+ * The format of entries. An older version can't read an entry of a newer format, or would lose a part of that entry. So the
+ * format is raised only when an entry needs it, and only after all members have said that they understand it. Until then a
+ * release can be rolled back (decision 17).
  *
- * - The leader raises the format with a configuration: `raiseFormat` in `membership.ts`. Until it can, it refuses the entry.
+ * - The leader raises the format with a configuration: `raiseFormat` in `membership.ts`. Until then, it refuses the entry.
  * - An older node stops at such a configuration, and does not start with one: `assertReadable` in `configuration.ts`.
- * - It also refuses a newer entry (`unpack` in `log/packed.ts`), and a newer schema (`migrate` in `storage/schema.ts`).
+ * - An older node also refuses a newer entry (`unpack` in `log/packed.ts`), and a newer schema (`migrate` in
+ *   `storage/schema.ts`).
  */
 
 /** The format that every version understands, and that a cluster begins with. */

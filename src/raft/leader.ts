@@ -46,8 +46,9 @@ export function appendCommand(state: State, leader: Leader, data: Uint8Array): I
 }
 
 /**
- * A leader that restarts in its sleep resumes its term. Its mark shows that it has sent nothing new since all present nodes
- * held the whole log. Old acknowledgements may still be under way, so its read rounds continue from the mark.
+ * A leader that restarts while asleep resumes its term. Its mark shows that all present nodes held the whole log, and that the
+ * leader has sent nothing new since then. Old acknowledgements may still be under way, so its read rounds continue from the
+ * mark.
  */
 export function resumeLeader(state: State, { index, round, absent }: SleepMark, now: number): void {
   const progress = (id: NodeId): Progress =>
@@ -82,7 +83,7 @@ function leaderFrom(state: State, termStart: Index, now: number, progress: (id: 
   };
 }
 
-/** Begins the first round of each learner, up to `roundEnd`. */
+/** Begins the first catch-up round of each learner, up to `roundEnd`. */
 export function catchUpsOf(
   learners: readonly NodeId[],
   roundEnd: Index,

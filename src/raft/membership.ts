@@ -68,7 +68,10 @@ export function nextConfiguration(
   return isAlive(state, leader, next.voters, now, "ackedAt") ? "not-ready" : "no-quorum";
 }
 
-/** Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, time left to answer counts too. */
+/**
+ * Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, a peer also counts if it still has
+ * time to answer.
+ */
 function isAlive(
   { options }: State,
   leader: Leader,
@@ -141,8 +144,9 @@ export function appendConfiguration(
 }
 
 /**
- * Allows entries of a newer format, permanently. A node that has such an entry also has the configuration before it. False:
- * not all members have told this leader that they understand the format, or a change is under way.
+ * Allows entries of a newer format, permanently. Such entries follow the new configuration, so a node that has one of them has
+ * the configuration too. False: not all members have told this leader that they understand the format, or a change is under
+ * way.
  */
 export function raiseFormat(state: State, { peers }: Leader, format: number): boolean {
   const { configuration, configurationIndex, commitIndex } = state;
@@ -154,7 +158,7 @@ export function raiseFormat(state: State, { peers }: Leader, format: number): bo
 
 /**
  * A learner has caught up when one round took at most an election timeout. In a round it receives the entries that came in
- * during the round before (thesis §4.2.1). As a voter it then delays no commit.
+ * during the round before (thesis §4.2.1). Such a learner delays no commit when it becomes a voter.
  */
 export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: number): void {
   const catchUp = leader.catchUps.get(learner);
@@ -165,7 +169,7 @@ export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: 
   catchUp.roundBeganAt = now;
 }
 
-/** Takes the next step of a change that is under way: from learners to a joint configuration, and out of it. */
+/** Takes the next step of a change that is under way: from learners to a joint configuration, and then to the new one. */
 export function advanceMembership(state: State, leader: Leader, now: number): void {
   const { configuration, configurationIndex, commitIndex } = state;
   if (commitIndex < leader.termStart || configurationIndex > commitIndex) return;
@@ -193,7 +197,7 @@ function promote(state: State, leader: Leader, now: number): void {
 }
 
 /**
- * The configuration is committed: nodes that are not in it receive nothing more, and a leader that is not in it steps
+ * Runs once the configuration is committed. Nodes that are not in it receive nothing more, and a leader that is not in it steps
  * down. A voter that has not heard of its removal is told when it asks for votes.
  */
 function dismiss(state: State, leader: Leader, now: number): void {
@@ -220,17 +224,20 @@ export type RecoveryRefusal =
   /** This node has half of a snapshot, so its logs can't be read yet. Another survivor must do it. */
   | "half-snapshot";
 
-/** How far the term jumps if the clock is behind it: more elections than the lost members can have held without this node. */
+/**
+ * The least that the term jumps, in case the clock is behind the term. The lost members can't have held this many elections
+ * without this node.
+ */
 const termLeap = 1_000;
 
 /**
  * Makes this node the only voter, after a quorum was lost permanently. Committed entries that this node lacks are lost, and
  * its uncommitted entries will be committed. This is not part of Raft: if the nodes that were given up come back, they are a
- * second cluster of the same name until this node tells them. The log keeps a record of the recovery.
+ * second cluster of the same name until this node tells them that they were removed. The log keeps a record of the recovery.
  *
- * The lost members may go through terms that this node never hears of. So its next term is `timestamp`, ms since the epoch,
- * which elections never reach. Then no entry and no volume of this cluster shares a term with theirs. If two survivors both
- * recover, the later one wins. So even a node that was given up can recover, if the survivor is lost too.
+ * The lost members may go through terms that this node never hears of. So this node's next term is `timestamp`, ms since the
+ * epoch: a number that elections never reach. Then no entry and no volume of this cluster has a term that the lost members use.
+ * If two survivors both recover, the later one wins. So even a node that was given up can recover, if the survivor is lost too.
  */
 export function forceRecovery(
   state: State,

@@ -21,13 +21,13 @@ export type Message =
 interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
-  /** The sender's current term; in a PreVote, and in its grant, the term that the sender would campaign in. */
+  /** The sender's current term. In a PreVote, and in an answer that grants it: the term that the candidate would campaign in. */
   readonly term: Term;
 }
 
 /** The part that all requests share. */
 interface Question extends Envelope {
-  /** The index of the sender's configuration. A receiver that does not know the sender may have an older one. */
+  /** The index of the sender's configuration. If the receiver does not know the sender, its own configuration may be older. */
   readonly configurationIndex: Index;
   /** The recovery term of the same configuration: see `compareMarks`. */
   readonly recoveryTerm: number;
@@ -59,7 +59,7 @@ export interface RequestVoteResponse extends Envelope {
   readonly granted: boolean;
 }
 
-/** Paper §5.3 and figure 2; a heartbeat is one without entries. */
+/** Paper §5.3 and figure 2; a heartbeat is an AppendEntries without entries. */
 export interface AppendEntries extends Question {
   readonly type: "AppendEntries";
   readonly prevIndex: Index;
@@ -69,14 +69,14 @@ export interface AppendEntries extends Question {
   readonly commitIndex: Index;
   /** The leader's latest read round (thesis §6.4), echoed by the answer. Unique within the term. */
   readonly round: number;
-  /** The cluster falls asleep. Everything up to `prevIndex` is committed, and a node that holds exactly that may sleep. */
+  /** The cluster falls asleep. Everything up to `prevIndex` is committed, and a node whose log ends there may sleep. */
   readonly sleep: boolean;
 }
 
 export interface AppendEntriesAccepted extends Envelope {
   readonly type: "AppendEntriesAccepted";
   readonly round: number;
-  /** The last index that the request proved to match: its `prevIndex` plus its entries. */
+  /** The last index that the request proved to match: its `prevIndex` plus the number of its entries. */
   readonly matchIndex: Index;
   /** The follower is asleep. It starts no election until something wakes it. */
   readonly asleep: boolean;
@@ -96,7 +96,7 @@ export interface AppendEntriesRejected extends Envelope {
   /** The follower's last entry that may match: its term is not above the request's `prevTerm`. */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
-  /** The follower's commit index: a snapshot, if it needs one, begins there. */
+  /** The follower's commit index. If the follower needs a snapshot, the segments begin there. */
   readonly commitIndex: Index;
 }
 
@@ -135,19 +135,19 @@ export interface TimeoutNow extends Envelope {
 }
 
 /**
- * Tells a node to stop, because the sender knows that its removal is committed. That is final: numbers are never reused. The
- * `term` is 0, because a removed node must not learn a term.
+ * Tells a node to stop, because the sender knows that the node's removal is committed. A removal is final: numbers are never
+ * reused. The `term` is 0, because a removed node must not learn a term.
  */
 export interface Removed extends Envelope {
   readonly type: "Removed";
-  /** The recovery term of the sender's committed configuration. If the receiver's is lower, it was given up. */
+  /** The recovery term of the sender's committed configuration. A receiver with a lower one was given up. */
   readonly recoveryTerm: Term;
 }
 
 /** A kind's position in this list is part of checksums, messages and backups: add only at the end. */
 export const entryKinds: readonly EntryKind[] = ["noop", "command", "configuration"];
 
-/** All checksums share this buffer: a new one costs more than the checksum of a short entry. */
+/** All checksums share this buffer: a new buffer costs more than the checksum of a short entry. */
 const headerBytes = new Uint8Array(17);
 const header = new DataView(headerBytes.buffer);
 

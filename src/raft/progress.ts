@@ -6,8 +6,8 @@ import { type Index, type NodeId, toIndex } from "./types.ts";
  * What a leader knows of one peer (paper figure 2). docs/development/raft.md has a diagram of the modes.
  *
  * - `probe`: it is not known where the logs match. One AppendEntries is sent at a time, to find out.
- * - `replicate`: the logs match. Entries are sent ahead of their answers, up to a window.
- * - `snapshot`: the peer lacks compacted entries. Segments are sent ahead of their answers, from its commit index on.
+ * - `replicate`: the logs match. Entries are sent without waiting for answers, up to `inflightMax` messages.
+ * - `snapshot`: the peer lacks compacted entries. Segments are sent without waiting for answers, from its commit index on.
  */
 export interface Progress {
   mode: "probe" | "replicate" | "snapshot";
@@ -20,12 +20,12 @@ export interface Progress {
   nextIndex: Index;
   /** In `probe`: the next probe waits for an answer or a heartbeat. In `snapshot`: segments wait until the peer answers. */
   paused: boolean;
-  /** The last index of each unanswered AppendEntries with entries, or segment of a snapshot. */
+  /** The last index of each unanswered message. Only segments and AppendEntries with entries count. */
   inflight: Index[];
-  /** In `snapshot`: the peer's last known commit index, and when it last grew or sending began again, ms. */
+  /** In `snapshot`: the peer's last known commit index. `toldAt`: when it last grew, or when sending began again, ms. */
   told: Index;
   toldAt: number;
-  /** In `snapshot`: the commit index from which segments were last sent again. Null: none were. */
+  /** In `snapshot`: the commit index at which the last resending of segments began. Null: none were resent. */
   resentFrom: Index | null;
   /** When anything was last sent, ms. */
   sentAt: number;
@@ -39,9 +39,9 @@ export interface Progress {
   sentCommit: Index;
   /** The latest round to which the peer answered that it is asleep. */
   asleepRound: number;
-  /** Whether readers wait at the peer, by its last answer. */
+  /** Whether readers wait at the peer, according to its last answer. */
   hasReaders: boolean;
-  /** The size of the peer's storage by its last answer, bytes; 0: not known. */
+  /** The size of the peer's storage according to its last answer, bytes; 0: not known. */
   storageBytes: number;
   /** The newest format of entries that the peer understands; `firstFormat` until it has answered. */
   format: number;
@@ -100,14 +100,14 @@ export function absentProgress(lastIndex: Index, ackedAt: number, now: number): 
 }
 
 /**
- * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a snapshot: the segments
- * commit, and the peer rejects heartbeats.
+ * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a snapshot: the peer commits
+ * each segment as it installs it, and rejects heartbeats.
  */
 export function lacksCommit({ mode, sentCommit, nextIndex }: Progress, commitIndex: Index): boolean {
   return mode !== "snapshot" && sentCommit < Math.min(commitIndex, nextIndex - 1);
 }
 
-/** The peer holds everything up to `matchIndex`. From now on entries are sent ahead of their answers. */
+/** The peer holds everything up to `matchIndex`. From now on entries are sent without waiting for answers. */
 export function acceptedUpTo(progress: Progress, matchIndex: Index): void {
   if (matchIndex > progress.matchIndex) progress.matchIndex = matchIndex;
   const afterMatch = toIndex(progress.matchIndex + 1);
@@ -133,15 +133,15 @@ type Voters = Pick<Configuration, "voters" | "outgoing">;
 
 const majority = (voters: readonly NodeId[]): number => Math.floor(voters.length / 2) + 1;
 
-/** The largest value that a majority of the voters has reached; in a joint configuration, of both halves. */
+/** The largest value that a majority of the voters has reached. A joint configuration needs a majority of each half. */
 export function reachedByMajority({ voters, outgoing }: Voters, reached: (id: NodeId) => number): number {
   const byNew = reachedBy(voters, reached);
   return outgoing.length === 0 ? byNew : Math.min(byNew, reachedBy(outgoing, reached));
 }
 
 /**
- * The largest value that a read quorum has reached. A read quorum shares two voters with every majority, so one of them may
- * be wrong: 3 of 3, 3 of 4, 4 of 5. A single voter is its own read quorum.
+ * The largest value that a read quorum has reached. A read quorum (3 of 3, 3 of 4, 4 of 5) shares two voters with every
+ * majority, so one wrong answer does no harm. A single voter is its own read quorum.
  */
 export function reachedByReadQuorum({ voters, outgoing }: Voters, reached: (id: NodeId) => number): number {
   const byHalf = (half: readonly NodeId[]): number =>

@@ -23,7 +23,7 @@ import { compact, pauseSnapshot } from "./snapshot.ts";
 import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, type Term, toIndex } from "./types.ts";
 
-/** The place of a new entry. It is committed only if this index is committed with this term. */
+/** The index and term of a new entry. The entry is committed only if this index is committed with this term. */
 type Proposed = Pick<Entry, "index" | "term">;
 
 /**
@@ -90,8 +90,8 @@ export class Raft {
   }
 
   /**
-   * Begins a linearizable read that covers `atLeast` and all that is committed. Returns its context, which is unique within
-   * the term. `ready` hands the read out when it is confirmed, unless this node stops leading first. `asker` is the peer
+   * Begins a linearizable read that covers the index `atLeast` and all committed entries. Returns its context, which is unique
+   * within the term. `ready` hands the read out when it is confirmed, unless this node stops leading first. `asker` is the peer
    * that forwarded the read.
    */
   read(atLeast: Index, asker: Asker | null = null): number | "not-leader" {
@@ -101,8 +101,8 @@ export class Raft {
   }
 
   /**
-   * Begins to hand leadership to a peer, which campaigns once it holds the whole log. Until then, or for an election
-   * timeout at most, proposals are refused as `not-leader`. The status shows the result.
+   * Begins to hand leadership to a peer, which campaigns once it holds the whole log. During the transfer, which lasts at most
+   * an election timeout, proposals are refused as `not-leader`. The status shows the result.
    */
   transfer(to: NodeId, now: number): "begun" | "not-leader" | "no-such-peer" {
     const state = this.#state;
@@ -115,8 +115,9 @@ export class Raft {
   }
 
   /**
-   * Begins a change of the members. It continues by itself, through later leaders too: added nodes are learners first,
-   * then a joint configuration brings the whole change into force, and is left (paper §6, thesis §4.3).
+   * Begins a change of the members. It continues by itself, also under later leaders. Added nodes are learners first. Then a
+   * joint configuration brings the whole change into force. Last, the joint configuration is replaced by the new one
+   * (paper §6, thesis §4.3).
    */
   changeMembers(change: MembersChange, now: number): Proposed | "not-leader" | ChangeRefusal {
     const state = this.#state;
@@ -143,8 +144,8 @@ export class Raft {
   }
 
   /**
-   * The `tick` of a request, because the platform may ring an alarm a minute late. It starts an election or ends a transfer.
-   * A leader does not step down here: its peers may be silent only because it has sent no heartbeat.
+   * A `tick` that a request causes. It is needed because the platform may ring an alarm a minute late. It starts an election or
+   * ends a transfer. A leader does not step down here: its peers may be silent only because it has sent no heartbeat.
    */
   tickForRequest(now: number): void {
     const { role } = this.#state;
@@ -184,12 +185,14 @@ export class Raft {
     compact(this.#state, index);
   }
 
-  /** Sets whether readers wait here for commits. Answers report it to the leader, which then announces each commit at once. */
+  /**
+   * Sets whether readers wait here for commits. This node's answers tell the leader, which then announces each commit at once.
+   */
   expectCommits(hasReaders: boolean): void {
     this.#state.hasReaders = hasReaders;
   }
 
-  /** Sets the size of this node's storage, bytes. Answers report it to the leader. */
+  /** Sets the size of this node's storage, bytes. This node's answers report it to the leader. */
   reportStorage(bytes: number): void {
     this.#state.storageBytes = bytes;
   }
@@ -252,7 +255,7 @@ export class Raft {
 function doWhatIsDue(state: State, now: number): void {
   const { role } = state;
   if (state.sleepMark !== null) {
-    // Every tick probes: a leader that has lost its memory does not know when it last did.
+    // Every tick probes: a leader that has restarted does not know when it last probed.
     if (role.name === "leader") probeAbsent(state, role, now);
   } else if (role.name !== "leader") {
     if (now >= state.electionDeadline) campaign(state, now);

@@ -5,8 +5,8 @@ import { type Index, type NodeId, toIndex } from "./types.ts";
 export const noReads = (): PendingReads => ({ round: 0, confirmedRound: 0, waiting: [], contexts: 0 });
 
 /**
- * Begins a read that covers `atLeast` and all that is committed now, and returns its context. If `asker` is in this term,
- * its question counts as its answer to the next round: no later leader had its vote when the read began.
+ * Begins a read that covers the index `atLeast` and all committed entries, and returns its context. If `asker` is in this term,
+ * its request counts as its answer to the next round: when the read began, it had voted for no later leader.
  */
 export function beginRead(state: State, leader: Leader, atLeast: Index, asker: Asker | null): number {
   const { reads } = leader;
@@ -25,7 +25,7 @@ export function beginRead(state: State, leader: Leader, atLeast: Index, asker: A
   return reads.contexts;
 }
 
-/** Opens the next round if a read waits for it, and the last round was answered or may be lost. */
+/** Opens the next round if a read waits for it, and if the last round was answered or may be lost. */
 export function openRound(reads: PendingReads, mayBeLost: boolean): void {
   const newest = reads.waiting.at(-1)?.round ?? 0;
   if (newest > reads.round && (reads.confirmedRound === reads.round || mayBeLost)) reads.round += 1;
@@ -50,7 +50,7 @@ export function settleReads(state: State, leader: Leader): void {
   const isSettled = (read: PendingRead): boolean => isConfirmed(read) && read.index <= state.commitIndex;
   for (const { context, index, follower } of reads.waiting.filter(isSettled)) {
     state.effects.reads.push({ context, index });
-    // The reader waits at the follower until that learns of the commit, and no further round may come to tell it.
+    // The reader waits until its follower learns of the commit. There may be no further round that tells the follower.
     const progress = follower === null ? undefined : leader.peers.get(follower);
     if (progress !== undefined) progress.hasReaders = true;
   }
@@ -59,7 +59,8 @@ export function settleReads(state: State, leader: Leader): void {
 
 /**
  * Whether the waiting reads need a new entry, because a majority answers and a read quorum does not. Call it after `settleReads`.
- * The slower peers get half a heartbeat more than the majority. After that, reads do not wait for them until they answer again.
+ * Once a majority has answered, the slower peers have half of `heartbeatMs` to answer. After that, reads do not wait for them
+ * until they answer again.
  */
 export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader, now: number): boolean {
   const [oldest] = reads.waiting;
@@ -68,7 +69,7 @@ export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader,
   if (oldest.majorityAt !== null && now - oldest.majorityAt >= state.options.heartbeatMs / 2) {
     for (const progress of peers.values()) progress.isSilent ||= progress.ackedRound < oldest.round;
   }
-  // The target of a transfer must reach the end of the log, so that end stays where it is.
+  // The target of a transfer must reach the end of the log, so no entry is added.
   if (transfer !== null && peers.get(transfer.to)?.isSilent === false) return false;
   const answers = (id: NodeId): number => (peers.get(id)?.isSilent ? 0 : 1);
   return reachedByMajority(state.configuration, answers) > reachedByReadQuorum(state.configuration, answers);

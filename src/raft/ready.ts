@@ -18,7 +18,7 @@ export const voidsMark = ({ sleep, append }: Persist): boolean => sleep === "awa
 /** A new snapshot mark. If a segment came in and the log was shorter, the log now ends at the mark. */
 export interface SnapshotWrite {
   readonly mark: SnapshotMark;
-  /** The entries of the segment, after the end of the log and up to the mark, with gaps. */
+  /** The segment's entries between the end of the log and the mark. Their indexes may have gaps. */
   readonly rows: readonly Entry[];
 }
 
@@ -29,8 +29,9 @@ export interface ConfirmedRead {
 }
 
 /**
- * Whether the messages of a leader may leave before this write is durable: it only adds entries, and the leader's own copy
- * counts only once it is durable (thesis §10.2.1). A vote, a term and the end of a sleep are promises, and must come first.
+ * Whether the messages of a leader may leave before this write is durable. They may if the write only adds entries, because the
+ * leader counts its own copy only once it is durable (thesis §10.2.1). A vote, a term and the end of a sleep are promises, and
+ * must be durable first.
  */
 export function mayTrail({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
   return hardState === null && sleep === null && truncateFrom === null && snapshot === null;
@@ -48,7 +49,7 @@ export interface Ready {
   };
 }
 
-/** How far a node had written when it asked for a sync. Passed back once that is durable. */
+/** How far a node had written when it asked for a sync. The host passes it to `Raft.durable` when the sync is done. */
 export interface DurableMark {
   readonly term: Term;
   readonly lastIndex: Index;

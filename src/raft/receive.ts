@@ -35,7 +35,10 @@ import { type Entry, type Index, invariant, toIndex } from "./types.ts";
 
 type OfTerm = Exclude<Message, Removed>;
 
-/** Handles a message that passed `isHeard` and `soundnessOf`. A newer term is entered first, and an older one is refused. */
+/**
+ * Handles a message that passed `isHeard` and `soundnessOf`. The node first enters the message's term if that is newer. A
+ * message of an older term is refused.
+ */
 export function receive(state: State, message: Message, now: number): void {
   if (message.type === "Removed") {
     onRemoved(state, message, now);
@@ -70,7 +73,7 @@ function answerStale(state: State, message: OfTerm): void {
   } else if (message.type === "RequestVote") {
     effects.messages.push({ type: "RequestVoteResponse", from, to, term, granted: false });
   } else if (message.type === "AppendEntries" || message.type === "InstallSnapshot") {
-    // Its round and index belong to the older term. Its sender may lead this term by now, and ask again.
+    // The request's round and index are not echoed: they belong to the older term, and its sender may lead this term by now.
     const none = {
       round: 0,
       prevIndex: toIndex(0),
@@ -131,8 +134,8 @@ function followSender(state: State, { from }: Message, now: number): void {
 
 /**
  * A node hears only members, and nodes that show a newer configuration than its own: they may have become members
- * since. A removed node can't show one, so it does not depose the leader. A leader that removes itself is heard to the
- * end: it acts by a configuration that it is not in.
+ * since. A removed node can't show a newer configuration, so it does not depose the leader. A leader that removes itself is
+ * heard until it steps down, although it is not in its own configuration.
  */
 export function isHeard(state: State, message: Message): boolean {
   const { configuration, configurationIndex, base, role } = state;
@@ -151,8 +154,8 @@ function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): bo
 }
 
 /**
- * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks for votes or
- * leads an older term. A node that a forced recovery gave up gets it for any request. Nothing else changes here.
+ * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks for votes, or acts
+ * as the leader of an older term. A node that a forced recovery gave up gets it for any request. Nothing else changes here.
  */
 export function dismissStranger(state: State, message: Message): void {
   if (!("configurationIndex" in message)) return;
@@ -221,7 +224,7 @@ function onAppendEntries(state: State, message: AppendEntries): void {
   if (commitIndex > state.commitIndex) state.commitIndex = commitIndex;
   const { id: from, currentTerm: term } = state;
   const { from: to, round } = message;
-  // A late heartbeat must not put a node to sleep that holds more by now.
+  // A late heartbeat must not put this node to sleep if its log has grown since.
   if (message.sleep && lastNewIndex === state.lastIndex) {
     fallAsleep(state, { term, leader: to, index: lastNewIndex, round });
   }

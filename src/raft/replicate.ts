@@ -10,8 +10,8 @@ import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
 const entriesMax = 1_024;
 
 /**
- * Releases the reads that are confirmed by now. Then sends each peer what it lacks, as far as its window allows, and a
- * heartbeat to all if one is due. A sleeping leader sends nothing.
+ * Releases the reads that are confirmed by now. Then sends each peer what it lacks, within `inflightMax`. If any heartbeat is
+ * due, all peers get one. A sleeping leader sends nothing.
  */
 export function replicate(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   settleReads(state, leader);
@@ -33,11 +33,11 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
     progressAfter(progress, entries.length);
   }
   tellTarget(state, leader, heartbeatDue);
-  // The entry leaves with the next call, because only written entries can be sent.
+  // The no-op is sent by the next `replicate`, because only written entries can be sent.
   if (markAbsent(state, leader, now) || readsNeedEntry(state, leader, now)) appendNoop(state);
 }
 
-/** A sleeping leader sends its absent peers a heartbeat. That has no new entry and no new round, so the sleep mark stays true. */
+/** A sleeping leader sends its absent peers a heartbeat. It has no new entry or round, so the sleep mark stays true. */
 export function probeAbsent(state: State, leader: Leader, now: number): void {
   for (const [peer, progress] of leader.peers) {
     if (!progress.isAbsent) continue;
@@ -48,7 +48,7 @@ export function probeAbsent(state: State, leader: Leader, now: number): void {
 
 /**
  * The entries of the next message. A peer gets one message at a time, however much it lacks, because each call must arrive
- * in time. A probe carries entries only once, and only from the leader's own term, where the logs probably match.
+ * in time. A probe carries entries only once, and only entries of the leader's own term, because then the logs probably match.
  */
 function entriesFor(state: State, leader: Leader, progress: Progress): readonly Entry[] {
   const { mode, paused, nextIndex, inflight } = progress;

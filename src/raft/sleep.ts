@@ -5,7 +5,10 @@ import { type Progress, probeFrom } from "./progress.ts";
 import { type Leader, resetElectionDeadline, type State } from "./state.ts";
 import { invariant, type NodeId, type SleepMark, toIndex } from "./types.ts";
 
-/** A peer is absent after this many election timeouts without a message. If awake, it asks for votes every one or two. */
+/**
+ * A peer is absent after this many election timeouts without a message. A peer that is awake and hears no leader asks for votes
+ * every one or two timeouts.
+ */
 const absentAfterTimeouts = 5;
 
 /** A sleeping leader probes its absent peers once in this many election timeouts. */
@@ -37,7 +40,7 @@ export function advanceSleep(state: State, leader: Leader, now: number, isHostDo
   fallAsleep(state, { term, leader: id, index, round, ...(absent.length > 0 && { absent }) });
 }
 
-/** Whether nothing is under way and the whole log is committed, and all present nodes hold it. */
+/** Whether nothing is under way, the whole log is committed, and all present nodes hold the whole log. */
 function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Leader): boolean {
   const isChanging = isJoint(configuration) || configuration.learners.length > 0;
   const isBusy = isChanging || leader.transfer !== null || leader.reads.waiting.length > 0;
@@ -48,8 +51,8 @@ function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Lea
 }
 
 /**
- * Staying awake for `sleepAfterMs` (1 s by default) costs as much as falling asleep and waking. So a busy leader waits that long for more work.
- * After work that came alone, it does not wait.
+ * Staying awake for `sleepAfterMs` (1 s by default) costs as much as falling asleep and waking. So a busy leader waits that
+ * long for more work. A leader that is not busy does not wait.
  */
 const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): number =>
   isBusy ? workedAt + options.sleepAfterMs : workedAt;
@@ -62,7 +65,7 @@ export function maySleep(state: State, leader: Leader, now: number): boolean {
 }
 
 /**
- * Marks peers as absent that were not heard for a long time, while a majority answers. True if it marked any: then the
+ * Marks a peer as absent if it was not heard for a long time, but only while a majority answers. True if it marked any: then the
  * leader must append an entry. The absent peers lack that entry when they come back. So sleeping nodes, which hear no
  * leader, still refuse to vote for them.
  */
@@ -93,8 +96,8 @@ export function markPresent(state: State, leader: Leader, peer: NodeId, now: num
 }
 
 /**
- * When a sleeping leader next probes its absent peers. Null: none is absent. A peer that was cut off in its sleep does not
- * know that it missed anything, so it never asks.
+ * When a sleeping leader next probes its absent peers. Null: none is absent. Probes are needed because a peer that was cut off
+ * while asleep does not know that it missed anything, and never asks.
  */
 export function probesAt({ options }: State, { peers }: Leader): number | null {
   const absent = Array.from(peers.values()).find(({ isAbsent }) => isAbsent);
@@ -160,7 +163,10 @@ export function wake(state: State, now: number): void {
   }
 }
 
-/** Whether a message shows that another node is awake, so that this one must wake too. Late messages and answers don't. */
+/**
+ * Whether a message shows that another node is awake, so that this node must wake too. Late messages and answers don't show
+ * that.
+ */
 export function disturbs(mark: SleepMark, message: Message): boolean {
   // A node that gives its pre-vote for a later term has not entered that term.
   if (message.type === "PreVoteResponse" && message.granted) return false;

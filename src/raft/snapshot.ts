@@ -3,7 +3,7 @@ import type { Progress } from "./progress.ts";
 import { adoptConfiguration, adoptFrom, type State, termAt } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
-/** The peer, whose commit index is `told`, lacks compacted entries. */
+/** Begins a snapshot for a peer that lacks compacted entries. `told` is the peer's commit index. */
 export function beginSnapshot(progress: Progress, told: Index, now: number): void {
   progress.mode = "snapshot";
   progress.resentFrom = null;
@@ -27,10 +27,10 @@ export function pauseSnapshot(progress: Progress): void {
 }
 
 /**
- * The peer reports its commit index, `told`. `isGap`: it refused a segment because an earlier one is missing. Every segment
- * behind a gap reports it, but they are sent again only once: otherwise they would multiply. Segments also count as lost
- * after `patienceMs` without progress. A lower index than before means a restart or a late answer, and that wait settles
- * which.
+ * The peer reports its commit index, `told`. `isGap`: it refused a segment because an earlier one is missing. The peer reports
+ * the gap for every later segment, but the segments are sent again only once: otherwise they would multiply. Segments also
+ * count as lost after `patienceMs` without progress. If `told` is lower than before, the peer has restarted or the answer is
+ * late. Waiting for `patienceMs` shows which is true.
  */
 export function toldOfSnapshot(
   progress: Progress,
@@ -54,8 +54,8 @@ export function toldOfSnapshot(
 }
 
 /**
- * Sends the next segment, if the window allows. It is made of the rows as they are now and ends at one of them. After
- * the last row it reaches to the snapshot's end.
+ * Sends the next segment, if `inflightMax` allows. A segment is made of the current rows, and ends at its last row. If no rows
+ * are left, an empty segment covers the rest of the snapshot.
  */
 export function sendSegment(state: State, to: NodeId, progress: Progress, countMax: number): void {
   const { snapshot, options, log, effects } = state;
@@ -90,7 +90,7 @@ export function onInstallSnapshot(state: State, message: InstallSnapshot): void 
 }
 
 /**
- * The whole segment is committed. A log that has the segment's last entry has the rest too, and keeps what follows. Any
+ * The whole segment is committed. A log that has the segment's last entry has the earlier entries too, and stays as it is. Any
  * other log is replaced from the commit index on, in one write.
  */
 function install(state: State, message: InstallSnapshot): void {

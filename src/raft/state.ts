@@ -33,18 +33,18 @@ export interface State {
   commitIndex: Index;
   /** The configuration in force: the newest in the log, committed or not (paper §6). */
   configuration: Configuration;
-  /** The index of its entry. */
+  /** The index of the configuration's entry. */
   configurationIndex: Index;
   snapshot: SnapshotMark;
 
   role: Role;
   /** The leader of `currentTerm`, if known. */
   leader: NodeId | null;
-  /** When that leader was last heard, ms. */
+  /** When `leader` was last heard, ms. */
   leaderHeardAt: number;
   /** Since when this node could have heard a leader: since it started or woke, ms. */
   listensSince: number;
-  /** When to campaign unless a leader is heard before, ms. */
+  /** When this node campaigns, unless it hears a leader first, ms. */
   electionDeadline: number;
   /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
   isRemoved: boolean;
@@ -81,8 +81,8 @@ export type Role =
 export interface Leader {
   readonly name: "leader";
   /**
-   * The no-op that opened the term, or a later committed entry of the term. Only entries from here on are committed by
-   * counting (paper §5.4.2).
+   * The no-op that opened the term, or a later committed entry of the term. Only entries from here on are committed by counting
+   * their copies (paper §5.4.2).
    */
   readonly termStart: Index;
   /** The leader's own log is durable up to this index. */
@@ -125,11 +125,11 @@ export interface Transfer {
  * Linearizable reads without writes (ReadIndex, thesis §6.4). A read is confirmed once a read quorum has answered an
  * AppendEntries sent after the read came in, and the leader has committed an entry of its own term.
  *
- * The thesis needs only a majority. Here one answer may come from an old instance of a node, whose new instance has voted in
- * a later term (decision 21). An old instance can't write. So a read is also confirmed once an entry is committed that was
- * appended after it.
+ * The thesis needs only a majority. But on this platform one answer may come from an old instance of a node, whose new instance
+ * has voted in a later term (decision 21). An old instance can't write. So a read is also confirmed by the commit of an entry
+ * that was appended after the read began.
  *
- * A round is one such question to all peers. While a round is under way, new reads wait for the next one and share it. So
+ * A round is one such AppendEntries to each peer. While a round is under way, new reads wait for the next one and share it. So
  * there is one round at a time, however many reads there are.
  */
 export interface PendingReads {
@@ -147,7 +147,7 @@ export interface PendingRead {
   readonly context: number;
   readonly round: number;
   readonly index: Index;
-  /** The peer that asked, if it was in this leader's term. Otherwise null. */
+  /** The peer that asked for the read, if that peer was in this leader's term. Otherwise null. */
   readonly follower: NodeId | null;
   /** The end of the log when the read began. */
   readonly lastIndex: Index;
@@ -168,8 +168,7 @@ export interface PlacedConfiguration {
 }
 
 /**
- * The term of an entry of the log, 0 at index 0. Null if there is no such entry, or if it lies before the snapshot's
- * last one.
+ * The term of an entry of the log, 0 at index 0. Null if there is no such entry, or if `index` is below the snapshot's index.
  */
 export function termAt(state: State, index: Index): Term | null {
   if (index === state.lastIndex) return state.lastTerm;
@@ -178,8 +177,8 @@ export function termAt(state: State, index: Index): Term | null {
 }
 
 /**
- * The last index up to `from` whose term is at most `term`, or the snapshot's index, before which the log can't be
- * searched. Terms never fall along a log, so this is a binary search.
+ * The last index up to `from` whose term is at most `term`. It is never below the snapshot's index, because compacted entries
+ * can't be searched. Terms never decrease along a log, so this is a binary search.
  */
 export function lastIndexWithTermAtMost(state: State, from: Index, term: Term): Index {
   let low: number = state.snapshot.index;
@@ -206,7 +205,10 @@ export function configurationBefore(state: State): Configuration {
   return configurationAt(state, toIndex(state.configurationIndex - 1)).configuration;
 }
 
-/** The newest configuration that is certainly committed. A leader appends one only after the one before is committed. */
+/**
+ * The newest configuration that is certainly committed. A leader appends a configuration only after the previous one is
+ * committed.
+ */
 export function committedConfiguration(state: State): Configuration {
   return state.configurationIndex <= state.commitIndex ? state.configuration : configurationBefore(state);
 }
@@ -282,7 +284,7 @@ export function becomeFollower(
   state.leader = leader;
 }
 
-/** The leader's commands that are not committed yet, oldest first, so that their bytes can be bounded. */
+/** The leader's commands that are not committed yet, oldest first. The leader limits their total size. */
 interface Proposals {
   readonly waiting: { readonly index: Index; readonly bytes: number }[];
   bytes: number;

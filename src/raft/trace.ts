@@ -2,7 +2,7 @@ import type { Index, NodeId, Term } from "./types.ts";
 
 /** Why a node refuses its vote or pre-vote (paper §5.2, §5.4.1; thesis §4.2.3, §9.6). */
 export type VoteRefusal =
-  /** The question is of an older term, or a pre-vote of one that is not newer. */
+  /** The request has an older term. A pre-vote is also refused if it has the current term. */
   | "older-term"
   /** A leader was heard within an election timeout. */
   | "live-leader"
@@ -38,7 +38,7 @@ export type RaftEvent =
   | {
       readonly kind: "vote";
       readonly candidate: NodeId;
-      /** The term of the question. */
+      /** The term of the request. */
       readonly term: Term;
       readonly isPreVote: boolean;
       /** Null: the vote was granted. */
@@ -63,7 +63,7 @@ export type RaftEvent =
 /** Receives the events of a core as they happen. It must not call the core. */
 export type RaftTrace = (event: RaftEvent) => void;
 
-/** An event as a line for people. */
+/** An event as a readable line of text. */
 export function describeEvent(event: RaftEvent): string {
   switch (event.kind) {
     case "vote": {

@@ -38,8 +38,8 @@ export interface HardState {
 }
 
 /**
- * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries. Dead rows among
- * them are removed, and the others are the snapshot.
+ * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries. Their dead rows are
+ * removed. The rows that remain are the snapshot.
  */
 export interface SnapshotMark {
   /** The last compacted entry; 0 if the log is whole. */
@@ -58,8 +58,8 @@ export const noSnapshot: SnapshotMark = { index: toIndex(0), term: 0, readableIn
 
 /**
  * The mark that a node writes when it falls asleep. It is in force on disk exactly while the node sleeps: a node that wakes
- * clears or voids it before it sends anything. So a leader that finds its own mark has sent nothing new since, and resumes
- * its term.
+ * clears or voids it before it sends anything. So if a leader restarts and finds its own mark, it has sent nothing new since it
+ * fell asleep, and resumes its term.
  */
 export interface SleepMark {
   readonly term: Term;
@@ -76,8 +76,8 @@ export interface Options {
   /** The shortest election timeout, ms. Each actual timeout is drawn from [1, 2) times this. */
   readonly electionTimeoutMs: number;
   /**
-   * That range is cut into `ranks` equal parts, and a node draws from part `rank`: the lower its rank, the sooner it
-   * campaigns. Only timing depends on it.
+   * The range of election timeouts is cut into `ranks` equal parts, and a node draws from part `rank`: the lower its rank, the
+   * sooner it campaigns. Only timing depends on it.
    */
   readonly rank: number;
   readonly ranks: number;
@@ -90,7 +90,7 @@ export interface Options {
    * its last two pieces of work were at most this far apart.
    */
   readonly sleepAfterMs: number;
-  /** The most unanswered AppendEntries with entries, or segments, for one peer. */
+  /** The most unanswered messages to one peer. Only segments and AppendEntries with entries count. */
   readonly inflightMax: number;
   /** The most bytes of entries in one message. One entry always fits. */
   readonly appendBytesMax: number;
@@ -103,7 +103,7 @@ export interface LogReader {
   /** The term of the entry at `index`, 0 at index 0. Null if there is no such entry, or none any more. */
   term(index: Index): Term | null;
   /**
-   * Entries from `from` to `to`, both included, cut after `bytesMax` bytes of data but never before one entry. Null: they
+   * Entries from `from` to `to`, both included: at most `bytesMax` bytes of data, but at least one entry. Null: they
    * can't be read now.
    */
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | null;
@@ -113,7 +113,7 @@ export interface LogReader {
   configuration(upTo: Index): Entry | null;
 }
 
-/** A broken invariant: an error in the program, never in the world. The node must stop and restart from its disk. */
+/** A broken invariant: always a bug in the program, never a failure outside it. The node must stop and restart from its disk. */
 export class InvariantError extends Error {
   constructor(message: string) {
     super(message);

@@ -63,7 +63,7 @@ export class Probe extends DurableObject<TrialEnv> {
     return Response.json(Date.now() - beganAt);
   }
 
-  /** The router chooses the nearest node by the place that the platform adds to a request from outside. */
+  /** The router finds the nearest node by `cf`, which the platform adds only to requests from outside. So this client adds it. */
   #clientIn(region: Region): Timberline {
     const { latitude, longitude } = places[region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };

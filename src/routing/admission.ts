@@ -38,7 +38,7 @@ export class Admission {
       seesAll: () => true,
     });
     const pace = this.#pace;
-    // The token names the account, not the path: the request may be for a cluster that its token is not for.
+    // The tenant's cluster comes from the token, not from the path: the path may name a cluster that the token is not for.
     const tenant = prefix && `${cluster} ${prefix}`;
     // Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up.
     const waitMs = pace.waitMs(tenant);
@@ -48,7 +48,7 @@ export class Admission {
     }
     const bytes = Math.min(Number(c.req.header("Content-Length")) || 0, bodyBytesMax);
     pace.charge(tenant, costMs.request + bytes * costMs.byteTaken);
-    // The length is paid at once, so that the next request waits for it. A body that is not read is paid back.
+    // The declared length is charged at once, so that it already delays the next request. An unread body is refunded.
     if (tenant !== "")
       payers.set(c.req.raw, {
         payForBody: (more) => pace.charge(tenant, Math.max(-bytes, more || 0) * costMs.byteTaken),
@@ -107,7 +107,7 @@ class HeldBytes {
   #hold(holding: Holding, bytes: number): boolean {
     if (holding.isClosed) return false;
     holding.expiresAt = this.#clock.now() + stallMsMax;
-    // A larger answer counts as the limit, or it would never be served.
+    // A larger answer counts as the limit, because otherwise it would never be served.
     const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
     if (counted > holding.bytes && !this.#findRoom(holding.tenant, counted - holding.bytes)) return false;
     this.#resize(holding, counted);

@@ -6,7 +6,7 @@ import type { Call, World } from "./world.ts";
 
 const backoffMsMin = 10;
 const backoffMsMax = 250;
-/** The shortest time limit of an attempt, ms. Above that, a hanging node costs at most half of the remaining time. */
+/** The shortest time limit of an attempt, ms. Otherwise an attempt gets half of the remaining time, in case its node hangs. */
 const attemptMsMin = 500;
 
 /** The problem if it is not known whether a request happened. */
@@ -19,7 +19,7 @@ export function outcomeUnknown(cause?: unknown): Problem {
 export const clusterDeleted = (cluster: string): Problem =>
   new Problem("cluster-deleted", `The cluster ${cluster} is deleted.`);
 
-/** Adds to a problem the limit of the account that caused it, if there is one. */
+/** If a limit of the account caused a problem, adds that limit to the problem. */
 export function withLimit(problem: Problem, limit: AccountLimit | undefined): Problem {
   if (limit === undefined) return problem;
   const { kind, message, options } = problem;
@@ -112,8 +112,8 @@ export class Attempts {
   }
 
   /**
-   * Whether a refusal leaves open if an earlier attempt happened. A producer's epoch is checked before its batches, and
-   * whatever overtook a command may have come after its first attempt.
+   * Whether an earlier attempt may have happened in spite of this refusal. A producer's epoch is checked before the leader looks
+   * for a duplicate batch. And the change that overtook a command may have come after the command's first attempt.
    */
   isInconclusive(answer: Answer): boolean {
     if (!this.#mayHaveHappened || answer.kind !== "outcome" || answer.outcome.kind !== "refused")
@@ -143,7 +143,7 @@ export class Attempts {
     return true;
   }
 
-  /** Waits between two attempts. The first hint at another node is followed at once. */
+  /** Waits between two attempts. If the first attempt's answer named another node (`isNamed`), there is no wait. */
   async pause(isNamed: boolean): Promise<void> {
     this.#attempts++;
     if (isNamed && this.#attempts === 1) return;
@@ -166,12 +166,12 @@ export class Attempts {
 }
 
 /**
- * Whether a command that may have happened can be sent again: twice must have the same effect as once, and a refusal of
- * the second attempt must be true of the first. Other commands may come in between. A second delete would delete a log
- * that was created since. A second append without a producer would append twice. A second write with a condition would
- * be refused because of the first one, and so would a move of a consumer that another client has leased since.
- * Creating, trimming, sealing, fencing, leasing and restoring can be repeated: the caller has no answer yet, and asks for
- * this state. If its client has given up and something newer has happened, the leader refuses it (`isOvertaken`).
+ * Whether a command that may have happened can be sent again: two attempts must have the same effect as one, and a refusal of the
+ * second attempt must also be true of the first. Other commands may come in between. A second delete would delete a log that was
+ * created since. A second append without a producer would append twice. A second write with a condition would be refused because
+ * of the first write. A second move of a consumer would be refused if another client has leased the consumer since. Creating,
+ * trimming, closing, fencing, leasing and restoring can be repeated: the caller has no answer yet, and still wants this state. If
+ * its client has given up and something newer has happened, the leader refuses the command (`isOvertaken`).
  */
 export function canRepeat(command: Command): boolean {
   switch (command.kind) {

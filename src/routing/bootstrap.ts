@@ -19,9 +19,9 @@ import type { Cluster } from "./cluster.ts";
 import type { Nodes } from "./world.ts";
 
 /**
- * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is
- * prepared first, so if two callers name different regions, one fails. Idempotent: after a failure the same call continues
- * where this one stopped. Returns whether anything was new. Throws the problems `cluster-exists`, `node-lost` and
+ * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
+ * first, so if two callers name different regions, one fails. Idempotent: after a failure a repeated call continues where the
+ * failed one stopped. Returns whether anything was new. Throws the problems `cluster-exists`, `node-lost` and
  * `cluster-incomplete`.
  */
 export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<boolean> {
@@ -47,7 +47,7 @@ async function setUp(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise
   if (error !== undefined) throw error;
   assertSameRegions(cluster, seen.statuses);
   await assertNoneLost(nodes, cluster, present, seen);
-  // Members change only after the bootstrap, so it is over then. The first members may no longer exist.
+  // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => isStarted(seen, id));
   if (isOver) return false;
   const [first, ...others] = cluster.members;
@@ -104,9 +104,9 @@ export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<
 const signTimeoutMs = 1_000;
 
 /**
- * Leaves signs that lead to the present members. A new Worker knows only the first nodes of a cluster, and asks them. If all
- * of them had lost their storage, it would take the cluster for a new one. So first nodes that were removed and have lost
- * their storage are set up again. They stay silent, and only name the members.
+ * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
+ * them. If all of them had lost their storage, the Worker would mistake the cluster for a new one. So first nodes that were
+ * removed and have lost their storage are set up again. They stay silent, and only name the members.
  */
 export async function leaveSigns(
   nodes: Nodes,
@@ -130,7 +130,7 @@ export function clusterExists(name: string, regions: readonly string[]): Problem
   return new Problem("cluster-exists", detail, { members: { regions } });
 }
 
-/** A node's status, or why there is none: `absent` belongs to no cluster. */
+/** A node's status, or why there is none. `absent`: the node belongs to no cluster. */
 type Found = Status | "absent" | "unreachable";
 
 /** The status of the nodes of a cluster, as far as they can be reached. */
@@ -143,12 +143,12 @@ export interface Survey {
   readonly statuses: readonly Status[];
   /** The leader in the newest term, if a node reports that. */
   readonly leader: Status | null;
-  /** The configuration in force at the leader; without a leader, the newest that a node reports; null if no node reports any. */
+  /** The configuration in force at the leader; without a leader, the newest reported one. Null: no node reports any. */
   readonly configuration: Configuration | null;
   readonly configurationIndex: Index;
 }
 
-/** Asks these nodes, and all members that they name, each for `timeoutMs`. */
+/** Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. */
 export async function survey(
   nodes: Nodes,
   members: readonly NodeAddress[],
@@ -175,7 +175,7 @@ export function membersFound({ configuration }: Survey, { name, members }: Clust
   return configuration === null ? members : addressesOf(name, configuration);
 }
 
-/** The places of the members of a configuration. */
+/** The addresses of the members of a configuration. */
 function addressesOf(cluster: string, configuration: Configuration): readonly NodeAddress[] {
   return membersOf(configuration)
     .toSorted((a, b) => a - b)

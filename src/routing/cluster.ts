@@ -7,7 +7,7 @@ import { isRegion } from "./regions.ts";
 /** The most nodes of a cluster. At its bootstrap their number is odd. */
 export const NODES_MAX = 7;
 
-/** A cluster and the places of its nodes. At its bootstrap, node k lives in the k-th region. */
+/** A cluster and the addresses of its nodes. At its bootstrap, node k lives in the k-th region. */
 export interface Cluster {
   readonly name: string;
   /** The regions of its bootstrap. */
@@ -26,16 +26,16 @@ export function isClusterSize(size: number): boolean {
   return size % 2 === 1 && size <= NODES_MAX;
 }
 
-/** The regions of `main`, if the variable names none. */
+/** The regions of `main`, if the variable `REGIONS` is not set. */
 const regionsByDefault = "wnam,enam,weur";
 
 /**
- * The regions of `main`, if code sets them. They hold for the whole Worker: its objects need them too, and run the same code
- * when they start.
+ * The regions of `main`, if code sets them. They apply to the whole Worker: its objects need them too, and run the same code when
+ * they start.
  */
 let regionsInCode: readonly string[] | null = null;
 
-/** Sets the regions of `main`. They win over the variable. */
+/** Sets the regions of `main`. They override the variable `REGIONS`. */
 export function setMainRegions(regions: readonly string[]): void {
   regionsInCode = regions;
 }

@@ -12,9 +12,9 @@ import type { Call } from "./world.ts";
 const eraseAfterMs = "604800000";
 
 /**
- * Deletes a cluster: its nodes serve nothing more, and erase all that they hold once `ERASE_AFTER_MS` is over. Idempotent:
- * after a failure the same call continues where this one stopped. Throws the problems `cluster-needed`, `cluster-not-found`
- * and `cluster-incomplete`.
+ * Deletes a cluster: its nodes serve nothing more, and erase all that they hold once `ERASE_AFTER_MS` is over. Idempotent: after
+ * a failure a repeated call continues where the failed one stopped. Throws the problems `cluster-needed`, `cluster-not-found` and
+ * `cluster-incomplete`.
  */
 export async function deleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
@@ -29,8 +29,8 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
 }
 
 /**
- * Undoes the deletion of a cluster, with all of its data. Idempotent. Throws the problems `cluster-needed`,
- * `cluster-not-found`, `cluster-incomplete`, and `cluster-deleted` if its nodes erase it already.
+ * Undoes the deletion of a cluster, with all of its data. Idempotent. Throws the problems `cluster-needed`, `cluster-not-found`,
+ * `cluster-incomplete`, and `cluster-deleted` if its nodes have begun to erase it.
  */
 export async function undeleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
@@ -49,8 +49,8 @@ async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
 }
 
 /**
- * What the catalogue says of a cluster, for a node that has heard otherwise or is due to erase it. In the second case this
- * call decides the erasure, permanently and for all nodes.
+ * What the catalogue says of a cluster, for a node whose own knowledge may be outdated. If the time to erase the cluster has
+ * come, this call decides the erasure, permanently and for all nodes.
  */
 export async function truthOf({ directory, world }: Api, call: Call, name: string): Promise<Deletion | null> {
   const listed = await directory.find(call, name);
@@ -94,7 +94,7 @@ async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
     if (eraseAt === null) await new NewsLink(deliverers, cluster.name).tell(null);
     else await forgetSubscriptions(deliverers, cluster);
   };
-  // If a cluster was never deleted, none of its nodes can think so.
+  // If a cluster was never deleted, none of its nodes needs to be told.
   if (nodes > 0) await inTime(api, call, tell());
   return listed;
 }

@@ -20,7 +20,7 @@ const strangersMs = 60_000;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** A cluster in the catalogue, as its last entry has it. */
+/** A cluster in the catalogue, as its last entry describes it. */
 export interface Listed {
   readonly cluster: Cluster;
   /** The version, which grows with each entry. At least 1. */
@@ -57,7 +57,8 @@ export class Directory {
   async resolve(call: Call, name: string): Promise<Cluster> {
     if (name === MAIN) return mainCluster(call.env);
     const known = this.#known.get(name);
-    // A deletion may have been undone, so it is looked up again. If a known cluster was deleted, its nodes say so.
+    // A deletion may have been undone, so a deleted cluster is looked up again. If any other known cluster was deleted meanwhile,
+    // its nodes say so.
     const listed = known?.eraseAt === null ? known : await this.find(call, name);
     if (listed === null) throw clusterNotFound(name);
     if (listed.eraseAt !== null) throw clusterDeleted(name);
@@ -65,8 +66,8 @@ export class Directory {
   }
 
   /**
-   * As `resolve`, for a request that needs no token. Each look at the catalogue wakes `main`, so there is one a minute at
-   * most: a new cluster may not be found yet.
+   * As `resolve`, for a request that needs no token. Each look at the catalogue wakes `main`, so such requests look at most once
+   * a minute. A new cluster may not be found until then.
    */
   async resolveForAnyone(call: Call, name: string, now: number): Promise<Cluster> {
     const isKnown = name === MAIN || this.#known.get(name)?.eraseAt === null;
@@ -82,7 +83,7 @@ export class Directory {
     if (listed !== null && listed.eraseAt !== null) throw clusterDeleted(name);
   }
 
-  /** A cluster as the catalogue has it now. Null: it never had this name. */
+  /** What the catalogue says of a cluster now. Null: it never listed this name. */
   async find(call: Call, name: string): Promise<Listed | null> {
     await this.#refresh(call);
     return this.#known.get(name) ?? null;
@@ -110,7 +111,7 @@ export class Directory {
     const call = { ...at, beganAt: null };
     for (;;) {
       await this.#refresh(call);
-      // Read both together, because other requests may learn more meanwhile.
+      // Read both values together, because other requests may update them during an `await`.
       const [listed, next] = [this.#known.get(asked.cluster.name), this.#next];
       if (listed !== undefined && listed.version !== asked.version) return listed;
       await this.#do(call, main, createCommand(CATALOGUE));
@@ -124,7 +125,7 @@ export class Directory {
       await this.#router.command(call, main, command);
     } catch (error) {
       if (!(error instanceof Problem && error.kind === "outcome-unknown")) throw error;
-      // The catalogue may still be readable then, and the write would be retried endlessly.
+      // Under a limit of the account the catalogue may still be readable, so the write would be retried endlessly.
       if (error.options.members?.account_limit !== undefined) throw error;
     }
   }

@@ -33,7 +33,9 @@ export interface Bell {
 /** Opens a bell. Null: there is none now. */
 type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
 
-/** How long a reader first waits in a node, if the log changed that recently, ms. So a busy log saves the calls of a bell. */
+/**
+ * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no bell.
+ */
 const briefMs = 1_000;
 
 /**
@@ -46,12 +48,12 @@ export class PageReader {
   readonly #cluster: Cluster;
   readonly #log: string;
   readonly #options: ReadOptions;
-  /** The index of the pages so far. A later page is never older, from any node. */
+  /** The committed index of the last page. A later page is never older, even if it comes from another node. */
   #seenIndex: number;
   /** The node of the last page. */
   #node: NodeId | undefined;
   readonly #openBell: OpenBell;
-  /** The empty page after the last one, if that reached the tail. */
+  /** If the last page reached the tail: the empty page that follows it. */
   #end: FoundPage | null = null;
   /** The bell that is open at `#end`. */
   #bell: Bell | null = null;
@@ -82,8 +84,8 @@ export class PageReader {
   }
 
   /**
-   * A later page. At the tail it only waits, and wakes no cluster. After a wait, the caller must `close` the reader. Throws
-   * as `page`.
+   * Reads a page after the first. At the tail it only waits, and does not wake the cluster. After a wait, the caller must `close`
+   * the reader. Throws as `page`.
    */
   async follow(seq: number, waitMs: number): Promise<Page> {
     const known = waitMs > 0 && this.#end?.page.from === seq ? this.#end : null;
@@ -91,8 +93,8 @@ export class PageReader {
   }
 
   /**
-   * A call that goes to the node of the last page first. A nearer node that failed to serve that page may be cut off, and
-   * hear no news.
+   * Makes a call try the node of the last page first. A nearer node that failed to serve that page may be cut off from the
+   * cluster, and would then hear of no new records.
    */
   atSameNode(call: Call): Call {
     return { ...call, preferred: this.#node };
@@ -134,7 +136,7 @@ export class PageReader {
     if (rung?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), rung);
     if (rung?.aborted === false) return empty;
     this.close();
-    // The node that answers may hear of the news later than the one that rang.
+    // The node that answers may hear of the news later than the node that rang the bell.
     return inNode(endsAt - world.now());
   }
 
@@ -142,7 +144,7 @@ export class PageReader {
     return { api: this.#api, call: this.atSameNode(call), cluster: this.#cluster };
   }
 
-  /** Asks for a page. The wait ends within the time that `call` leaves for it, however many nodes are asked. */
+  /** Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `call`, or earlier. */
   async #ask(
     call: Call,
     from: PageStart,

@@ -5,11 +5,11 @@ import type { NodeId } from "../raft/types.ts";
 /** A problem, without its name. */
 interface Explained {
   readonly detail: string;
-  /** Members beside the standard ones. */
+  /** The problem's JSON members in addition to the standard ones. */
   readonly members?: Readonly<Record<string, unknown>>;
 }
 
-/** A refusal as a problem. All but one have the same name. */
+/** The problem for a refusal. It has the refusal's name, except for `batch-too-large`. */
 export function refusalProblem(refusal: Refusal, log: string): Problem {
   const { detail, members = {} } = explain(refusal, log);
   return new Problem(refusal.reason === "batch-too-large" ? "too-large" : refusal.reason, detail, {

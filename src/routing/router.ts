@@ -73,8 +73,8 @@ export class Router {
   }
 
   /**
-   * The leader's refusal of an empty change. It shows the configuration in force, and whether it can be changed now.
-   * Throws the problem `no-leader`.
+   * Sends an empty change, which the leader refuses. The refusal shows the configuration in force, and whether it can be changed
+   * now. Throws the problem `no-leader`.
    */
   async configuration(call: Call, cluster: Cluster, expectedIndex: Index | null): Promise<MembersRefused> {
     const change = { add: [], remove: [], expectedIndex };
@@ -93,7 +93,7 @@ export class Router {
   }
 
   /**
-   * Wakes a follower. If its leader died while the cluster slept, only a follower that is awake finds that out, and starts an
+   * Wakes a follower. If the leader died while the cluster slept, a follower must be awake to find that out and start an
    * election.
    */
   async wake(call: Call, cluster: Cluster, node: NodeAddress): Promise<void> {
@@ -102,7 +102,7 @@ export class Router {
       await this.#ask(call, cluster, { node, mayHandOn: false }, { kind: "read-index" }, timeoutMs);
   }
 
-  /** Asks exactly this node to continue alone, and only once, because it may have done so without an answer. */
+  /** Asks exactly this node to continue alone, and asks only once, because the node may have done it even if no answer comes. */
   async recover(
     call: Call,
     cluster: Cluster,
@@ -172,7 +172,8 @@ export class Router {
       attempts.note(answer.reason === "outcome-unknown" ? "timeout" : answer.reason, answer.limit);
       // Another request may have learned of newer members meanwhile.
       const hasNewMembers = this.#roster.present(cluster) !== present;
-      // Each node is asked only once then: neither an overloaded node nor an archive that is down should get more requests.
+      // After such a failure, each node is asked only once: neither an overloaded node nor an archive that is down should get
+      // more requests.
       const isHopeless =
         isFinal(answer) || ["archive-unavailable", "cluster-deleted"].includes(answer.reason);
       if (isHopeless && !hasNewMembers && at + 1 >= order.length) throw attempts.problem();
@@ -221,7 +222,7 @@ export class Router {
     }
   }
 
-  /** The member nearest to the client; the first one if several are. Empty if the client's place is not known. */
+  /** The member nearest to the client; the first one if several are equally near. Empty if the client's place is not known. */
   #nearest({ place }: Call, { members }: Cluster): Pick<CommandRequest, "near"> {
     if (place === null) return {};
     const distances = members.map(({ region }) => distance(region, place));

@@ -15,8 +15,8 @@ interface Hint {
   /** The last known leader. */
   readonly leader: number | null;
   /**
-   * Whether a command was lost, maybe with the leader. The other nodes may still take that node for the leader. They learn
-   * better only from a command that they hand on.
+   * Whether a command was lost, maybe with the leader. The other nodes may still think that the lost node leads. They find out
+   * only when they hand a command on to it.
    */
   readonly isDoubtful: boolean;
 }
@@ -24,8 +24,8 @@ interface Hint {
 const noHint: Hint = { leader: null, isDoubtful: false };
 
 /**
- * The leaders of clusters, as this isolate last heard. Only a hint. A node that answers a direct request must be the
- * leader; a node that hands on need not be.
+ * The leaders of clusters, as this isolate last heard. Only a hint. A node that answers a direct request must be the leader; a
+ * node that may hand requests on can also be a follower.
  */
 export class LeaderHints {
   readonly #hints = new Map<string, Hint>();
@@ -55,7 +55,7 @@ export class LeaderHints {
     this.#hints.set(cluster.name, { leader: mayHandOn ? null : node.id, isDoubtful: false });
   }
 
-  /** `target` did not carry it out. Returns where the command may go next. */
+  /** `target` did not carry out a command. Returns where the command may go next. */
   failed(cluster: Cluster, order: readonly NodeAddress[], target: Target, failure: Failure): Target {
     const isLost = failure.reason === "outcome-unknown";
     const isDoubtful = isLost || this.#of(cluster).isDoubtful;
@@ -79,12 +79,12 @@ export class LeaderHints {
   }
 }
 
-/** How long reads leave out a silent node, ms. Then one of them finds out whether it is back. */
+/** How long reads leave out a silent node, ms. Then one read finds out whether the node is back. */
 const silentMs = 10_000;
 
 /**
- * Nodes that did not answer when last asked. Other nodes are asked first: waiting for a lost node costs half of a read's
- * time, and the outcome of an append.
+ * Nodes that did not answer when last asked. Other nodes are asked first: a read that asks a lost node loses half of its time,
+ * and an append gets an unknown outcome.
  */
 export class SilentNodes {
   /** When a read may ask each node again. */
@@ -128,16 +128,16 @@ function lastIf(
 }
 
 /**
- * The members of clusters, as this isolate last heard from their nodes. Each node, even a removed one, tells its
- * members to a caller that knows older ones. So a caller that knows any node that ever was a member finds the present
+ * The members of clusters, as this isolate last heard from their nodes. Each node, even a removed one, tells the members that it
+ * knows to a caller that knows only older members. So a caller that knows any node that ever was a member finds the present
  * members, step by step.
  */
 export class Roster {
   readonly #newest = new Map<string, { readonly cluster: Cluster; readonly mark: ConfigurationMark }>();
 
   /**
-   * The cluster with its present members, or those of its bootstrap if nothing newer is known. A new object after each
-   * change.
+   * The cluster with its present members, or those of its bootstrap if nothing newer is known. Each change of members gives a new
+   * object.
    */
   present(cluster: Cluster): Cluster {
     return this.#newest.get(cluster.name)?.cluster ?? cluster;

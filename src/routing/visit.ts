@@ -24,7 +24,7 @@ import { Router } from "./router.ts";
 import { Roster } from "./targets.ts";
 import { type Call, callOf, type World } from "./world.ts";
 
-/** A request at its cluster. Everything that it asks there has one deadline. */
+/** A request together with its cluster. All of its calls to the cluster share one deadline. */
 export interface Visit {
   readonly api: Api;
   readonly call: Call;
@@ -74,7 +74,7 @@ export function ask<Q extends Query>(
   return api.router.query(call, cluster, () => request);
 }
 
-/** The result of a query of a log that exists. Throws the problems `log-not-found` and `log-gone`. */
+/** The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`. */
 export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog>, log: string): R {
   if (isNoLog(result)) throw refusalProblem({ reason: result.kind }, log);
   return result;
@@ -111,17 +111,14 @@ export async function renew(
   await carryOut(visit, { kind: "renew", name, touch });
 }
 
-/**
- * How long a reader may wait at once, ms, of the `waitMs` that it asks for: at most half of the log's time to live, so
- * that a reader that continues at once keeps the log alive.
- */
+/** Limits a reader's `waitMs` to half of the log's time to live. So a reader that asks again at once keeps the log alive. */
 export function waitWithin({ ttlSeconds }: Settings, waitMs: number): number {
   return ttlSeconds === null ? waitMs : Math.min(waitMs, ttlSeconds * 500);
 }
 
 /**
- * How often one request may renew a log. Each renewal is a write, so a short time to live must cost more requests, not only
- * more writes.
+ * How many times one request may renew a log. Each renewal is a write. Without this limit, one request for a log with a short
+ * time to live could cause very many writes.
  */
 const renewalsMax = 8;
 
@@ -154,7 +151,7 @@ export async function describeLog(
   return { log, index: answer.index };
 }
 
-/** How often nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. */
+/** How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. */
 const partsMax = 400;
 
 /** What a cluster holds for a prefix. */

@@ -45,7 +45,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     env: c.env,
     nodes: world.nodes(c.env),
     deadline: now + timeoutMs,
-    // While a request was held, its client may have sent it again, and got the answer.
+    // A request that waited for its tenant's share began before the wait: its client may have sent it again meanwhile.
     beganAt: c.get("heldSince") ?? now,
     place: placeOf(c.req.raw),
     carried: {
@@ -60,7 +60,7 @@ export interface AskOptions {
   readonly timeoutMs: number;
   /** Whether the node may hand the request on to the leader. Otherwise it answers itself, or names the leader. */
   readonly mayHandOn: boolean;
-  /** The configuration whose members the caller knows. It learns of newer ones. */
+  /** The configuration whose members the caller knows. If the node knows newer members, its reply names them. */
   readonly knownIndex: Index;
   readonly knownRecoveryTerm: number;
 }
@@ -76,7 +76,7 @@ export interface Nodes {
   start(address: NodeAddress): Promise<boolean>;
   /** Tells a node that its cluster is deleted, or serves again. */
   tellDeletion(address: NodeAddress, deletion: Deletion): Promise<void>;
-  /** A WebSocket to a node, with its purpose: 101 if the node accepts it. */
+  /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number): Promise<Response>;
   /** Local clusters only: the node loses its memory, as if it had crashed. */
   abort(address: NodeAddress): Promise<void>;

@@ -6,8 +6,8 @@ import type { Env } from "../http/env.ts";
 import { serveOwn } from "../own-client.ts";
 
 /**
- * Backs up each cluster into the bucket `BACKUPS`, and then removes all but its newest `BACKUPS_KEEP` backups. If one can't be
- * backed up, the others still are, and it throws at the end.
+ * Backs up each cluster into the bucket `BACKUPS`, and then removes all but its newest `BACKUPS_KEEP` backups. If one cluster
+ * fails, the others are still backed up, and the function throws at the end.
  * @param at the time of the schedule, ms since the epoch
  */
 export async function backUpAll(env: Env, at: number): Promise<void> {
@@ -59,12 +59,12 @@ const isKey = (key: string): boolean => /^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z\.backu
 /** The most backups that can be kept. A listing has at most 1,000 objects, the oldest first, so one listing is enough. */
 const keptMax = 900;
 
-/** Removes backups of a cluster, so that the newest `kept` of them are left: `keptMax` at most. */
+/** Removes all but the newest `kept` backups of a cluster. `kept` is at most `keptMax`. */
 async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promise<void> {
   const { objects } = await bucket.list({ prefix: `${cluster}/` });
   const keys = objects.map(({ key }) => key).filter(isKey);
   const old = keys.slice(0, -kept);
-  // R2 refuses to delete nothing.
+  // R2 refuses an empty list of keys.
   if (old.length > 0) await bucket.delete(old);
 }
 

@@ -38,21 +38,23 @@ interface Waiting {
 }
 
 /**
- * How long the next call waits for more appends, ms. A client that gets many answers at once then sends as many appends.
- * Without the wait the first would go alone, and a call costs more than its appends.
+ * How long the next call waits for more appends, ms. A client that gets many answers at once then sends as many new appends.
+ * Without the wait, the first of them would go alone, and a call costs more than the appends in it.
  */
 const gatherMs = 1;
 
-/** The size of one call, unless its first append alone has more, bytes. A larger call could take the room that tenants share. */
+/**
+ * The most bytes in one call, unless its first append alone is larger. A larger call could use up the room that tenants share.
+ */
 const callBytesMax = 2_097_152;
 
 /**
- * Keeps the appends of one session to one log in their order. Two calls may overtake each other on their way to the
- * leader, so only one is under way at a time. Appends that come meanwhile go together in the next.
+ * Keeps the order of a session's appends to each log. Two calls may overtake each other on their way to the leader, so only one
+ * call per log is under way at a time. Appends that arrive meanwhile go together in the next call.
  */
 export class AppendQueue {
   readonly #node: AskableNode;
-  /** The waiting appends of each log with a call under way. */
+  /** For each log that has a call under way: the appends that wait. */
   readonly #logs = new Map<string, Waiting[]>();
   /** How many appends went together in the last call. */
   #together = 1;
@@ -76,7 +78,7 @@ export class AppendQueue {
     this.#isOver = true;
   }
 
-  /** Sends what waits, until nothing does. */
+  /** Sends the waiting appends, until none is left. */
   async #work(log: string, waiting: Waiting[]): Promise<void> {
     this.#logs.set(log, waiting);
     while (waiting.length > 0) {

@@ -29,8 +29,8 @@ const patienceMs = 10_000;
 const retryMs = 50;
 
 /**
- * Asks until the node knows a leader that serves: a node that has just woken learns of it with the next heartbeat. Asks
- * again only if nothing has happened.
+ * Asks until the node knows a leader that serves: a node that has just woken learns of the leader with the next heartbeat. Asks
+ * again only if the request had no effect.
  */
 async function askPatiently<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
   const deadline = node.now() + patienceMs;
@@ -58,10 +58,10 @@ interface Asking<C extends Command> {
 }
 
 /**
- * Sends all commands at once. They happen in their order or not at all. A command that found no leader is sent again, unless
- * a later one may have happened. Later commands that the log refused are sent again too, because the log lacked the earlier
- * ones then. A command that failed for another reason, like `busy`, has not happened, and does not hold up the others. Each
- * is answered once.
+ * Sends all commands at once. They happen in their order or not at all. A command that found no leader is sent again, unless a
+ * later command may have happened. Later commands that the log refused are sent again too, because the missing earlier command
+ * may have caused the refusal. A command that failed for another reason, like `busy`, has not happened, and does not hold up the
+ * others. Each command is answered once.
  */
 export async function askInOrder<C extends Command>(
   node: AskableNode,
@@ -87,7 +87,9 @@ export async function askInOrder<C extends Command>(
   }
 }
 
-/** The commands to send again. They follow the last one that may have happened, and begin with one that found no leader. */
+/**
+ * The commands to send again. They all come after the last command that may have happened, and the first of them found no leader.
+ */
 function toSendAgain<T extends { readonly answer: Answer }>(told: readonly T[]): readonly T[] {
   const open = told.slice(told.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
   const first = open.findIndex(({ answer }) => isUndone(answer));
@@ -95,7 +97,7 @@ function toSendAgain<T extends { readonly answer: Answer }>(told: readonly T[]):
   return open.slice(first).filter(({ answer }) => isUndone(answer) || isForbidden(answer));
 }
 
-/** The answer to the command at this position. If the request failed as a whole, it failed for each. */
+/** The answer to the command at this position. If the request failed as a whole, each command gets that failure. */
 function answerIn<C extends Command>(
   asked: AnswerOf<CommandsRequest<C>>,
   nth: number,
@@ -105,7 +107,7 @@ function answerIn<C extends Command>(
   return answer;
 }
 
-/** Whether a command may have happened. Only one kind of failure leaves that open. */
+/** Whether a command may have happened. After a failure, that is possible only if the reason is `outcome-unknown`. */
 function mayHaveHappened(answer: Answer): boolean {
   return answer.kind === "failure" ? answer.reason === "outcome-unknown" : !isForbidden(answer);
 }
@@ -129,7 +131,7 @@ interface WantedTail {
 }
 
 /**
- * Finds where a tail begins, after all that was acknowledged before. Throws the problems `log-not-found`, `log-gone`,
+ * Finds where a tail begins, with a read that sees all acknowledged writes. Throws the problems `log-not-found`, `log-gone`,
  * `trimmed` and `beyond-tail`, and those of failures.
  */
 export async function openTail(node: AskableNode, wanted: WantedTail): Promise<TailPosition> {
@@ -144,7 +146,7 @@ export async function openTail(node: AskableNode, wanted: WantedTail): Promise<T
   return positionAt(name, { page, index: answer.index }, credit);
 }
 
-/** The place where a page begins. */
+/** The position of a tail that begins where a page begins. */
 export function positionAt(name: string, { page, index }: FoundPage, credit: number): TailPosition {
   return { name, log: page.log, next: page.from, credit, minIndex: toIndex(index), stalledAt: null };
 }

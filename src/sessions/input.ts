@@ -46,7 +46,7 @@ const append = z
     close: z
       .boolean()
       .default(false)
-      .openapi({ description: "Seal the log permanently with this batch.", default: false }),
+      .openapi({ description: "Close the log permanently with this batch.", default: false }),
   })
   .openapi("SessionAppend", { description: "An append, as over HTTP." });
 
@@ -90,7 +90,7 @@ type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof app
 /** The request, or the tail, that a message is about. */
 export type Subject = { readonly id: number } | { readonly tail: number };
 
-/** A request with a valid `id` or `tail`, but not valid otherwise. */
+/** An invalid request whose `id` or `tail` is valid. */
 interface InvalidMessage {
   readonly kind: "invalid";
   readonly subject: Subject;
@@ -177,8 +177,8 @@ interface PlainAppend {
 }
 
 /**
- * Whether a message is a valid plain append whose `records` are empty. Almost all messages are, and their schema would take a
- * third of the time to read one.
+ * Whether a message is a valid plain append whose `records` are empty. Almost all messages are such appends. Checking one with
+ * the schema would take a third of the time that is needed to read it.
  */
 function isPlainAppend(value: unknown): value is PlainAppend {
   if (!isObject(value)) return false;

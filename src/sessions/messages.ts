@@ -95,7 +95,7 @@ const eventFormat: TailFormat = {
   },
 };
 
-/** A bell rings once: its message uses all of its credit. If the tail ends, the end of the socket tells that. */
+/** A bell rings once: its message uses all of its credit. If the tail ends, only the closing of the socket shows that. */
 const bellFormat: TailFormat = { records: () => ({ message: "news", bytes: 1 }), end: () => null };
 
 export const formats: Readonly<Record<Face, TailFormat>> = {
@@ -107,12 +107,15 @@ export const formats: Readonly<Record<Face, TailFormat>> = {
 
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** The message for each page, for one tail number: most sessions use the same. Others are not kept, as there may be thousands. */
+/**
+ * The message for each page, for only one tail number, because most sessions use the same number. Messages for other numbers are
+ * not kept, because there may be thousands.
+ */
 const messages = new WeakMap<Page, { readonly tail: number; readonly output: TailOutput }>();
 const texts = new WeakMap<Page, { readonly text: string; readonly bytes: number }>();
 const chunks = new WeakMap<Page, Uint8Array>();
 
-/** A page goes to all subscribers at the same place, and is formatted only once. */
+/** A page goes to all subscribers at the same position, and is formatted only once. */
 function onceForAll<T>(made: WeakMap<Page, T>, page: Page, make: (page: Page) => T): T {
   const before = made.get(page);
   if (before !== undefined) return before;

@@ -18,7 +18,7 @@ export function protocolOf(c: Context<AppEnv>): string | null {
   const offered = offeredProtocols(c);
   if (offered === null) return null;
   if (offered.includes(SESSION_PROTOCOL)) return SESSION_PROTOCOL;
-  // An offered sub-protocol may be a token, so the problem repeats none.
+  // An offered sub-protocol may be a token, so the problem does not list the offered ones.
   throw upgradeRequired(`The only sub-protocol here is ${SESSION_PROTOCOL}, and it is not offered.`);
 }
 

@@ -23,13 +23,13 @@ export const sessionLimits = {
 /** The credit that a tail begins with by default, bytes. */
 export const TAIL_CREDIT = 65_536;
 
-/** Codes of RFC 6455 §7.4.1, and from 4000 on our own. */
+/** The close codes of RFC 6455 §7.4.1. The codes from 4000 on are our own. */
 export const closeCodes = {
   /** The log is closed, and all of it was sent. */
   closed: 1000,
   unsupported: 1003,
   malformed: 1007,
-  /** The token expired, or the client passed a limit. */
+  /** The token expired, or the client exceeded a limit. */
   policy: 1008,
   tooBig: 1009,
   unreadable: 1011,
@@ -49,7 +49,7 @@ export const closeCodes = {
 export type Face = "session" | "tail" | "events" | "bell";
 
 /**
- * What the Worker, which has checked the token, tells the node about a socket. The socket's requests carry the tenant, limits
+ * What the Worker tells the node about a socket, after it has checked the token. The socket's requests carry the tenant, limits
  * and trace of the request that opened it.
  */
 export interface SocketOpening extends Carried {
@@ -79,10 +79,10 @@ export interface SessionState extends Carried {
   readonly tails: readonly SavedTail[];
 }
 
-/** The number of the tail of a socket that has only one. */
+/** The tail's number, if a socket has only one tail. */
 export const ONLY_TAIL = 0;
 
-/** The tenant whose unread bytes a socket adds to. A bell has none: it sends one word, which the Worker reads at once. */
+/** The tenant that a socket's unread bytes count for. None for a bell: the Worker reads its one word at once. */
 export const readerOf = ({ face, tenant = "" }: Pick<SessionState, "face" | "tenant">): string =>
   face === "bell" ? "" : tenant;
 

@@ -53,7 +53,7 @@ export interface SessionNode extends AskableNode {
   guard(run: () => void): void;
 }
 
-/** What came of a request, and how its client learns of it. */
+/** The result of a request, and the function that tells its client. */
 interface Answer extends RequestResult {
   readonly give: () => void;
 }
@@ -67,7 +67,7 @@ export class Session implements TailHome {
   readonly format: TailFormat;
   readonly #wire: Wire;
   readonly #node: SessionNode;
-  /** The node, for requests that take places of the session's tenant. */
+  /** Asks the node, and adds the session's tenant and limits to each request. */
   readonly #asked: AskableNode;
   readonly #fixed: Omit<SessionState, "tails">;
   readonly #tails: SessionTails;
@@ -93,7 +93,7 @@ export class Session implements TailHome {
     for (const { id, ...position } of tails) this.#tails.begin(id, position);
   }
 
-  /** The tenant whose places the session takes. */
+  /** The tenant towards whose limits the session counts. */
   get tenant(): string {
     return this.#fixed.tenant ?? "";
   }
@@ -193,8 +193,8 @@ export class Session implements TailHome {
   }
 
   /**
-   * Makes the function that sends an answer, which may wait long. A closure made beside its request would keep the records
-   * alive.
+   * Makes the function that sends an answer. The answer may wait long, and a closure in the scope of its request would keep the
+   * request's records in memory.
    */
   #saying(text: string): () => void {
     return () => this.deliver(text);
@@ -278,7 +278,7 @@ class AnswerOrder {
   /** Characters of their messages. */
   characters = 0;
 
-  /** `answer` never fails. Its result is called when its turn has come. */
+  /** `answer` never rejects. It resolves to a function, which is called after all earlier answers are sent. */
   add(characters: number, answer: Promise<() => void>): void {
     this.requests += 1;
     this.characters += characters;

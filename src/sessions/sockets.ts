@@ -18,27 +18,25 @@ import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
 
 /**
- * The most sockets of a tenant that is alone at a node. All tenants have less than twice that; the platform's limit is
- * 32,768.
+ * The most sockets of a tenant that is alone at a node. All tenants together have less than twice as many; the platform's limit
+ * is 32,768.
  */
 export const SOCKETS_MAX = 10_000;
 
 /** The most tails of a tenant that is alone at a node. Each takes about 600 bytes of memory. */
 export const TAILS_MAX = 20_000;
 
-/**
- * The most characters of appends that a tenant has under way, if it is alone. In memory they take several times as many
- * bytes.
- */
+/** The most characters of appends that a tenant has under way, if it is alone. Each character takes several bytes of memory. */
 const charactersMax = 8_388_608;
 
 /**
- * How much work a tenant may have had beyond its share, ms. New sockets are refused long before a message closes its session,
- * so a wave of new connections closes no open one. All the appends that a tenant may have under way cost less than `message`.
+ * How much work a tenant may have had beyond its share, ms. Beyond `socket`, its new sockets are refused. Beyond `message`, a
+ * message closes its session. `socket` is much lower, so a wave of new connections closes no open session. All the appends that a
+ * tenant may have under way cost less than `message`.
  */
 const debtMsMax = { socket: 100, message: 500 };
 
-/** How late the alarm for expired tokens may be, ms: each one costs a write. */
+/** How late the alarm for expired tokens may be, ms: each alarm costs a write. */
 const expiryStepMs = 10_000;
 
 /** How long a request of a session to its node may take, ms. */
@@ -63,8 +61,8 @@ export class Sockets implements SocketFace, SessionNode {
   readonly #parts: SocketParts;
   readonly #sessions = new Map<WebSocket, Session>();
   /**
-   * The tenant of each socket. A socket that this node has closed keeps its place until its client closes it too: the
-   * platform still counts it, and can't be made to drop it.
+   * The tenant of each socket. A socket that this node has closed counts towards its tenant's limit until the client closes it
+   * too: the platform still counts it, and can't be made to drop it.
    */
   readonly #holders = new Map<WebSocket, string>();
   readonly #places = new Shares(SOCKETS_MAX);
@@ -127,7 +125,7 @@ export class Sockets implements SocketFace, SessionNode {
     else session.close(closeCodes.overloaded, "the tenant sends more than its share");
   }
 
-  /** Charges work that can't wait for its turn. False if the tenant is too far beyond its share: then it must not be done. */
+  /** Charges work that can't wait for its turn. False: the tenant is too far beyond its share, and the work must not be done. */
   #spend(tenant: string, ms: number, debtMs: number): boolean {
     const pace = this.#parts.node.replica?.pace;
     if (pace !== undefined && pace.debtMs(tenant) > debtMs) return false;
@@ -199,8 +197,8 @@ export class Sockets implements SocketFace, SessionNode {
   }
 
   /**
-   * Closes the sessions whose tokens have expired. The runtime answers pings without the object, so a session that sends
-   * nothing else needs the alarm.
+   * Closes the sessions whose tokens have expired. The runtime answers pings without the object, so only the alarm can end a
+   * session that sends nothing but pings.
    */
   #endExpired(): void {
     if (this.now() >= this.#firstExpiresAt) {
@@ -222,7 +220,9 @@ export class Sockets implements SocketFace, SessionNode {
   }
 }
 
-/** Whether the runtime has dropped a socket. It has no tags from then on, while its `readyState` is closed much earlier. */
+/**
+ * Whether the runtime has dropped a socket. A dropped socket has no tags. `readyState` can't tell: it says closed much earlier.
+ */
 function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
   if (socket.readyState === WebSocket.OPEN) return false;
   try {

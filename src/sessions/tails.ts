@@ -7,7 +7,9 @@ import type { Page } from "../transport/protocol.ts";
 import type { TailFormat } from "./messages.ts";
 import { type SavedTail, sessionLimits } from "./protocol.ts";
 
-/** The tails of one session, by their client's numbers. They share a connection, so a tail beyond its credit holds up all. */
+/**
+ * The tails of one session, by their client's numbers. They share a connection, so a tail beyond its credit can block them all.
+ */
 export class SessionTails {
   readonly #fanOut: FanOut;
   readonly #places: Shares;
@@ -57,8 +59,8 @@ export class SessionTails {
   }
 
   /**
-   * Reserves the number and a place at the node until the tail begins, and runs `open`. Throws the problems `tail-refused`
-   * and `too-many-requests`.
+   * Until a tail begins, reserves its number and counts it towards the node's limit of tails. Runs `open`. Throws the problems
+   * `tail-refused` and `too-many-requests`.
    */
   async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
     if (this.#tails.has(id) || this.#reserved.has(id))
@@ -118,7 +120,7 @@ export class SessionTails {
     for (const id of [...this.#tails.keys()]) this.end(id);
   }
 
-  /** Gives credit to a tail. Does nothing if it has just ended. False: that is more than a session may have. */
+  /** Gives credit to a tail. Does nothing if it has just ended. False: the session would have too much credit. */
   grant(id: number, bytes: number): boolean {
     const tail = this.#tails.get(id);
     const before = tail?.position.credit ?? this.#reserved.get(id);
@@ -129,12 +131,12 @@ export class SessionTails {
     return true;
   }
 
-  /** Makes all tails due, in turns. */
+  /** Makes all tails due. The tail that has waited longest is served first. */
   resume(): void {
     for (const tail of this.#tails.values()) this.#fanOut.join(tail);
   }
 
-  /** Runs what changes the credit of all tails together. If they were held up until now, they are served in turns. */
+  /** Runs a change to the total credit of the tails. If the total was used up and is now positive, all tails become due. */
   #change(run: () => void): void {
     const wereHeldUp = this.credit <= 0;
     run();
@@ -147,7 +149,7 @@ export interface TailHome {
   readonly tenant: string;
   readonly format: TailFormat;
   deliver(message: string | Uint8Array): void;
-  /** Whether the tenant has room for more records. If not, the tails of the session are due again when it has. */
+  /** Whether the tenant has room for more records. If not, the tails of the session become due again when there is room. */
   askForRoom(): boolean;
   save(): void;
   ended(tail: SessionTail, why: TailEnd): void;

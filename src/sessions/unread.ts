@@ -8,13 +8,13 @@ import { Shares } from "../transport/pace.ts";
  */
 export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
 
-/** The memory that a waiting message takes beside its own bytes. */
+/** The memory that a waiting message takes in addition to its own bytes. */
 const messageBytes = 256;
 
 /** The pause between two looks at the sockets, ms. The runtime has no event for a buffer that drains. */
 const lookMs = 50;
 
-/** The most sockets of a tenant that resume after one look. Each costs the tenant time, even if the room is gone again. */
+/** The most sockets of a tenant that resume after one look. Each costs the tenant time, even if no room is left for it. */
 const resumedMax = 256;
 
 /** A socket, as far as it is counted. */
@@ -38,8 +38,8 @@ interface Backlog {
 }
 
 /**
- * Bounds what waits in a node's memory because the clients of a tenant don't read it. Credit can't do that: a client may give it
- * without reading. A closed socket counts until its buffer is empty or dropped. Tokens for all logs are not counted.
+ * Bounds what waits in a node's memory because the clients of a tenant don't read it. Credit can't do that: a client may give
+ * credit without reading. A closed socket counts until its buffer is empty or dropped. Tokens for all logs are not counted.
  *
  * Nothing here is stored, because an object keeps its memory while a socket has something to send.
  */
@@ -93,7 +93,7 @@ export class Unread<Socket extends CountedSocket> {
     this.#waiting.get(tenant)?.delete(resume);
   }
 
-  /** Whether a tenant has room. One without unread bytes always has, even if other tenants have overdrawn the shares. */
+  /** Whether a tenant has room. A tenant without unread bytes always has room, even if others have exceeded their shares. */
   #hasRoom(shares: Shares, tenant: string): boolean {
     if (tenant === "") return true;
     if (Math.abs(this.#host.now() - this.#lookedAt) >= lookMs) this.#look();
@@ -109,8 +109,9 @@ export class Unread<Socket extends CountedSocket> {
   }
 
   /**
-   * Gives back what has left the buffers. The `bufferedAmount` of a lost socket keeps its last value. If the socket was lost
-   * before its client closed it, it gets an `error` event. Otherwise it is only released.
+   * Gives back the room of the messages that have left the buffers. The `bufferedAmount` of a lost socket keeps its last value.
+   * If the socket was lost before its client closed it, it gets an `error` event. Otherwise it gets no event, and only
+   * `isReleased` shows the loss.
    */
   #look(): void {
     this.#lookedAt = this.#host.now();
@@ -118,7 +119,7 @@ export class Unread<Socket extends CountedSocket> {
       this.#shrink(socket, this.#isReleased(socket) ? 0 : bufferedIn(socket));
   }
 
-  /** Gives back the room of the oldest messages of a socket, in whose buffer `left` bytes remain. */
+  /** Gives back the room of a socket's oldest messages. `left`: the bytes that remain in its buffer. */
   #shrink(socket: Socket, left: number): void {
     const backlog = this.#backlogs.get(socket);
     if (backlog === undefined) return;

@@ -16,8 +16,8 @@ export interface Storage extends LogReader {
   /** Null for a node that was never bootstrapped. Writes nothing. */
   load(): Boot | null;
   /**
-   * Throws if the runtime knows that another instance of this object has superseded this one. Behind a partition it may not
-   * know: then only a write shows it (decision 21).
+   * Throws if the runtime knows that another instance of this object has superseded this one. Behind a partition the runtime
+   * may not know. Then only a write shows that this instance is old (decision 21).
    */
   assertCurrent(): void;
   /** Bytes in use. What was removed does not count. */
@@ -28,7 +28,7 @@ export interface Storage extends LogReader {
   start(): void;
   /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
   transaction<T>(body: () => T): T;
-  /** Hard state, sleep, truncation, snapshot, entries, in that order. */
+  /** Writes the hard state, the sleep mark, the truncation, the snapshot and the entries, in that order. */
   write(persist: Write): void;
   /**
    * Removes dead rows up to the snapshot's mark: `rowsMax` of them or a few more. False: there may be more. Reads as of the
@@ -36,11 +36,11 @@ export interface Storage extends LogReader {
    */
   removeDead(rowsMax: number): boolean;
   /**
-   * Checks the rows after `after`, in order: `countMax` of them, or fewer with about `bytesMax` bytes of data. A damaged row
+   * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of data. A damaged row
    * whose records were removed is repaired at once, from its columns.
    */
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked;
-  /** Repairs a damaged row, if `copy` is what was written there. True if no damaged row is left at that index. */
+  /** Repairs a damaged row, if `copy` is the entry that was written to that row. True if no damaged row is left at that index. */
   repair(copy: Entry): boolean;
   /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
   placeOf(index: Index): RowPlace | null;
@@ -48,9 +48,9 @@ export interface Storage extends LogReader {
   lastFreeing(after: Index, upTo: Index): Index | null;
   /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
   deadBytes(upTo: Index): number;
-  /** The logs after the entries up to `upTo`, which may include uncommitted ones. */
+  /** The state of all logs as of the entry `upTo`, which need not be committed. */
   view(upTo: Index): LogView;
-  /** Batches of one log in order, without those that are in volumes. */
+  /** Batches of one log, in order. Batches that are in volumes are left out. */
   batches(range: BatchRange): readonly StoredBatch[];
   /** Like `batches`, but returns the whole entries. */
   batchEntries(range: BatchRange): readonly Entry[];
@@ -67,13 +67,13 @@ export interface Storage extends LogReader {
   /** Documents of one log, in code point order of their keys. */
   documents(range: DocumentRange): readonly Document[];
   /**
-   * The lives that entries in (after, upTo] created, appended to, changed or deleted. A created log adds the previous life
-   * of its name, which may have expired without an entry.
+   * The lives that entries in (after, upTo] created, appended to, changed or deleted. For a created log, the result also has
+   * the previous life of its name, which may have expired without an entry.
    */
   touched(after: Index, upTo: Index): readonly LogId[];
-  /** Like `touched`, but only where records were trimmed, deleted or archived, or a life has ended. */
+  /** Like `touched`, but only lives that have ended, or whose records were trimmed, deleted or archived. */
   freed(after: Index, upTo: Index): readonly LogId[];
-  /** Logs that time or their own growth may change, in the order of their last change, after index `after`. */
+  /** Logs that may expire or have a retention, in the order of their last change of state, after index `after`. */
   swept(after: Index, limit: number, upTo: Index): readonly Life[];
 }
 
@@ -106,7 +106,7 @@ export interface BatchRange {
   readonly recordsMax: number;
   /** Stop before the batch that exceeds this many encoded bytes. Returns at least one batch. */
   readonly bytesMax: number;
-  /** Whether no batch is returned if the first exceeds `bytesMax`. */
+  /** If true, the result is empty when the first batch exceeds `bytesMax`. */
   readonly mayBeEmpty?: boolean;
   /** Only entries up to here. */
   readonly upTo: Index;
@@ -126,7 +126,7 @@ export interface LogHead {
   readonly tail: Tail;
 }
 
-/** The newest life of a name, and what else takes room because of it. */
+/** The newest life of a name, with its documents and forks, which take room too. */
 export interface Holding extends LogHead {
   /** How many keys of documents have rows. A removed document keeps a row. */
   readonly documents: number;
@@ -177,7 +177,7 @@ export class StorageError extends Error {
   }
 }
 
-/** The limits of an answer. It holds at least one item, unless it may be empty. */
+/** The limits of an answer. An answer holds at least one item, unless `mayBeEmpty` is set. */
 export interface Room {
   readonly recordsMax: number;
   readonly bytesMax: number;

@@ -33,8 +33,8 @@ const pieceBytesMax = 1_048_576;
 export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
 
 /**
- * Rows without meaning that hold room in a database. A full database still removes rows, so a node can drop these, and then
- * has room for an election and for trims. No other state depends on them.
+ * Rows without meaning that hold room in a database. A full database can still remove rows. So a node can drop the ballast, and
+ * then has room for an election and for trims. No other state depends on the ballast.
  */
 export class Ballast {
   /** Whether the previous instance of this object ended because the database was full. */
@@ -60,20 +60,21 @@ export class Ballast {
     this.#sql.exec("UPDATE ballast SET zeros = x'' WHERE until = 0");
   }
 
-  /** Reserves `bytes`, a power of two, if as much room again is left beside them. Otherwise the ballast is dropped. */
+  /** Reserves `bytes`, a power of two, if the database has room for twice that much. Otherwise the ballast is dropped. */
   take(bytes: number): void {
     const piece = Math.min(bytes, pieceBytesMax);
-    // If this form finds no room, SQLite undoes only the statement. With VALUES it undoes the transaction, which ends the object.
+    // If an INSERT with SELECT finds no room, SQLite undoes only the statement. With VALUES it undoes the transaction, which
+    // ends the object.
     const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
     this.drop();
     try {
       for (let until = piece; until <= 2 * bytes; until += piece) this.#sql.exec(insert, until, piece);
-      // A limit may refuse only the write after the one that passed it.
+      // The platform may accept the write that exceeds a limit, and refuse only the next write.
       this.#sql.exec(insert, 0, 0);
       this.#sql.exec("DELETE FROM ballast WHERE until > ?", bytes);
     } catch (error) {
       if (!isFullError(error)) throw error;
-      // If more than the statement was undone, the platform throws here too, and lets nothing leave.
+      // If more than the statement was undone, the platform throws here too, and lets no message leave the object.
       this.drop();
     }
   }

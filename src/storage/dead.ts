@@ -23,10 +23,11 @@ interface Judgement {
  * - configurations, states and documents that later ones replace (a batch that came with a state stays);
  * - batches that are in volumes;
  * - batches and volumes that are trimmed or belong to deleted logs, unless a fork reads them;
- * - all lives of a name but the newest, whose end stays because the next life continues there;
- * - lives that a snapshot left without a state, once its rows are judged up to `readableIndex`.
+ * - all lives of a name except the newest (the end of the newest stays, because the next life continues there);
+ * - lives that a snapshot left without a state, once all rows up to `readableIndex` are judged.
  *
- * It judges the rows after `judgedIndex` in order, reads or removes about `rowsMax` of them, and returns how far it came.
+ * It judges the rows after `judgedIndex` in order, reads or removes about `rowsMax` of them, and returns the index up to which
+ * all rows are judged.
  */
 export function removeDeadRows(
   rows: CompactedRows,
@@ -46,7 +47,7 @@ export function removeDeadRows(
     }
     if (row === null) return upTo;
     const removed = removeDeadBy(judgement, row, room);
-    // There may be more, so the row is judged again.
+    // The row may have made more rows dead, so the next call judges it again.
     if (removed >= room) return judged;
     judged = row.index;
     room -= removed + 1;
@@ -88,7 +89,7 @@ function removeDeadBy(judgement: Judgement, row: Milestone, rowsMax: number): nu
 
 /**
  * Removes the previous state, and also earlier lives and trimmed records. The sender of a snapshot may have removed the row
- * that began or trimmed this life, so that it was never judged here.
+ * that began or trimmed this life. Then this node never judged that row.
  */
 function removeBeforeState(
   judgement: Judgement,
@@ -103,7 +104,7 @@ function removeBeforeState(
   if (kind === "archive" && removed < rowsMax) removed += removeArchived(judgement, log, rowsMax - removed);
   if (removed >= rowsMax) return removed;
   const life = view.lifeOf(log);
-  // The row of a volume may also hold the state. Then it stays, although its records are trimmed.
+  // The row of a volume may also hold the state. Then the row stays, although the volume's records are trimmed.
   const mayBeLeft = isTrimmed(life) && (index <= readableIndex || life.state.archived > 0);
   if (kind !== "trim" && kind !== "delete" && !mayBeLeft) return removed;
   return removed + reap(judgement, log, timestamp, rowsMax - removed);
@@ -120,7 +121,7 @@ function removeArchived({ rows, view }: Judgement, log: LogId, rowsMax: number):
   return rows.removeBatches({ log, until, stateIndex: life.index, producersBefore: 0 }, rowsMax);
 }
 
-/** A fork counts as trimmed: its state does not show whether it was. */
+/** A fork always counts as trimmed, because its state does not show whether it was trimmed. */
 function isTrimmed(life: Life | null): life is Life {
   return life !== null && (life.state.fork !== null || life.state.earliest > life.state.start);
 }
@@ -137,7 +138,7 @@ function removeLivesBefore(judgement: Judgement, name: string, index: Index, row
   let removed = 0;
   let life = rows.lifeBefore(name, index);
   while (life !== null && removed < rowsMax) {
-    // Reap the source first, while it is still known. The life is over already, whether its rows are there or not.
+    // Reap the source first, while the life's rows still name it. The life counts as over even before its rows are removed.
     const source = view.lifeOf(life)?.state.fork?.source ?? null;
     if (source !== null) removed += reap(judgement, source, 0, rowsMax - removed);
     if (removed < rowsMax) removed += rows.removeLife(life, rowsMax - removed);
@@ -160,7 +161,7 @@ function reap(judgement: Judgement, log: LogId, now: number, rowsMax: number): n
   if (isOver && removed < rowsMax) removed += rows.removeDocuments(log, rowsMax - removed);
   const source = life.state.fork?.source ?? null;
   if (source === null || removed >= rowsMax) return removed;
-  // Otherwise each question about the source would look at all forks that it ever had.
+  // Without this, each query about the source would look at all forks that it ever had.
   if (isOver && !isHeld(log, view, judgement.held)) rows.detach(log);
   return removed + reap(judgement, source, now, rowsMax - removed);
 }

@@ -66,7 +66,7 @@ function ownColumns(logged: LogEntry, index: Index): OwnColumns {
   }
 }
 
-/** Whether sweeps must check the log now and then, because time or its own growth may change it. */
+/** Whether sweeps must check the log now and then, because it may expire or has a retention. */
 export function isSwept({ kind, state }: LogRow): boolean {
   if (state === null || traitsOf(kind)?.life === "ends") return false;
   const { ageMs, bytes, records } = state.retention;
@@ -126,7 +126,7 @@ export function toStoredBatch({ index, data }: Entry): StoredBatch {
   return { start, timestamp, count: batch.count, records: batch.records };
 }
 
-/** Whether a batch has lost its records, so that only its producer is left. */
+/** Whether a batch has lost its records, so that only its producer's tuple is left. */
 export function hasLostRecords({ kind, data }: Entry): boolean {
   const batch = kind === "command" ? batchOf(decodeLogEntry(data)) : null;
   return batch !== null && batch.count > 0 && batch.records.length === 0;
@@ -173,7 +173,7 @@ const rowKinds = {
   archive: { entry: "command", life: "goes on", touches: false, frees: true },
 } as const satisfies Readonly<Record<RowKind, RowTraits>>;
 
-/** A row with only a batch: the one kind that compaction can skip, and that an index leaves out. */
+/** A row with only a batch: the only kind that compaction can skip. `entries_that_are_no_batches` leaves it out. */
 export const PLAIN = "append" satisfies RowKind;
 
 /** A row that describes a volume of the archive. */

@@ -8,7 +8,7 @@ import { VOLUME } from "./row.ts";
  * - `sleep_…` is the sleep mark; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
  * - Rows up to `judged_index` were judged, and the rows that they made dead are removed.
  * - `removal` has a row once the node knows that it was removed.
- * - `ballast`: `until` counts the bytes of a row and of those before. It has no row only after it was dropped.
+ * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the ballast was dropped.
  */
 const node = `
   CREATE TABLE node (
@@ -43,7 +43,7 @@ const node = `
  *   and lists skip them.
  * - `data` comes last, so that reading the other columns never touches its pages.
  * - `entries_by_living_name` leaves out deletions, whose rows stay too.
- * - `entries_by_log` keeps documents apart. Rows read are billed, so no search may step over their thousands of versions.
+ * - `entries_by_log` keeps documents apart. They can have thousands of versions, and each row read is billed.
  */
 const entries = `
   CREATE TABLE entries (
@@ -85,10 +85,10 @@ const entries = `
 /**
  * Tables that save searches in `entries`.
  *
- * - `volumes`: the record up to which each volume reaches. The row of its entry has the rest, and a trigger removes both
+ * - `volumes`: the record up to which each volume reaches. Its row in `entries` has the rest, and a trigger removes both rows
  *   together.
  * - `emptied`: the record up to which a log's batches are gone or have lost their records. The last batch of each producer
- *   stays without records, so there can be millions that need not be read again.
+ *   stays without records, so there can be millions of such rows, which need not be read again.
  */
 const shortcuts = `
   CREATE TABLE volumes (idx INTEGER PRIMARY KEY, log INTEGER NOT NULL, until INTEGER NOT NULL) STRICT;
@@ -104,8 +104,8 @@ const schemaVersion = `
 `;
 
 /**
- * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read decision 17
- * before you add one: it rules out a rollback to the last release, and it must not read all rows of `entries`.
+ * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read decision 17 before
+ * you add one. A new migration rules out a rollback to the last release, and must not read all rows of `entries`.
  */
 const migrations: readonly string[] = [schemaVersion + node + entries + shortcuts];
 
@@ -122,7 +122,7 @@ export function lastRowOfDocument(log: string, key: string, upTo: string): strin
   return `max(${last(documentRows.setting)}, ${last(documentRows.removing)})`;
 }
 
-/** An expression for the index of a log's last row up to `upTo`, which may be a document. */
+/** An expression for the index of a log's last row up to `upTo`. That row may be a document. */
 export function lastRowOf(log: string, upTo: string): string {
   const last = (isOfSort: string): string =>
     `coalesce((SELECT idx FROM entries WHERE log = ${log} AND ${isOfSort} AND idx <= ${upTo}

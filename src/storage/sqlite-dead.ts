@@ -29,7 +29,7 @@ interface Details {
 
 type MilestoneKind = Exclude<RowKind, typeof PLAIN>;
 
-/** A compacted row that is more than a batch. */
+/** A compacted row that is not a plain append. */
 export type Milestone = {
   readonly [K in MilestoneKind]: { readonly index: Index; readonly kind: K } & Details[K];
 }[MilestoneKind];
@@ -80,7 +80,10 @@ type EmptiedRow = {
 const emptiedColumns = `idx, term, log, start, count, bytes, timestamp,
   producer AS id, producer_epoch AS epoch, producer_seq AS seq`;
 
-/** A replaced state stays in a row that is this many times as large: rewriting a large batch costs more than it saves. */
+/**
+ * A replaced state stays in its row if the row is at least this many times as large as the state. Rewriting a large batch costs
+ * more than it saves.
+ */
 const dataPerState = 16;
 
 /**
@@ -143,7 +146,7 @@ export class CompactedRows {
     return row === undefined ? null : toIndex(row.log);
   }
 
-  /** At most `max` lives that have rows, but none with a state. It steps through all lives by an index, one row for each. */
+  /** At most `max` lives that have rows, but no row with a state. The query uses an index, and reads one row for each life. */
   strays(max: number): readonly LogId[] {
     const rows = this.#sql
       .exec(
@@ -179,7 +182,7 @@ export class CompactedRows {
     this.#sql.exec(`UPDATE entries SET ${kept}, ${bare} WHERE idx = ?`, index);
   }
 
-  /** Each append with a writer's sequence carries a state of up to 4 KB, which no limit of a tenant counts. */
+  /** Each append with a writer's sequence carries a state of up to 4 KB, which does not count towards a tenant's limits. */
   #dropState(index: Index): void {
     const isWorthIt = `kind = 'alter' AND count > 0 AND length(data) < ${dataPerState} * length(state)`;
     const select = `SELECT ${entryColumns} FROM entries WHERE idx = ? AND ${isWorthIt}`;
@@ -199,10 +202,10 @@ export class CompactedRows {
     );
   }
 
-  /** Removes the rows of a life. The rows by which it is found go last. */
+  /** Removes the rows of a life. The rows with its name go last, because the life is found by them. */
   removeLife(log: LogId, rowsMax: number): number {
     this.#sql.exec("DELETE FROM emptied WHERE log = ?", log);
-    // In two steps, because an order would make each call read all rows of the life.
+    // In two steps, because an `ORDER BY` over all rows would make each call read all rows of the life.
     const removed = this.#delete("log = ?2 AND name IS NULL", rowsMax, log);
     if (removed === rowsMax) return removed;
     return removed + this.#delete("log = ?2 ORDER BY idx", rowsMax - removed, log);
@@ -212,7 +215,7 @@ export class CompactedRows {
     return this.#delete("log = ?2 AND key IS NOT NULL AND idx <= ?3", rowsMax, log, this.#upTo);
   }
 
-  /** Removes batches, oldest first. Of a producer's last batch it removes only the records. */
+  /** Removes batches, oldest first. A producer's last batch loses only its records. */
   removeBatches(unread: Unread, rowsMax: number): number {
     const removed = this.#deleteOld(unread, rowsMax);
     return removed < rowsMax ? removed + this.#reduceNext(unread, rowsMax - removed) : removed;
@@ -230,7 +233,7 @@ export class CompactedRows {
 
   /**
    * Removes the next batches that have records. A producer's last batch stays without them, so that a retry is recognized.
-   * It continues where the last call ended, because millions of such rows may lie before.
+   * It continues where the last call ended, because there may be millions of earlier rows without records.
    */
   #reduceNext({ log, until }: Unread, rowsMax: number): number {
     const next = this.#sql
@@ -244,7 +247,7 @@ export class CompactedRows {
         ...[log, bounded(until), this.#upTo, readEmptied(this.#sql, log)],
       )
       .toArray();
-    // The row of a state has its turn once another state has replaced it.
+    // A row with a state is handled only after a newer state has replaced that state.
     const state = next.findIndex(({ isState }) => isState === 1);
     const rows = state === -1 ? next : next.slice(0, state);
     for (const row of rows) {
@@ -313,7 +316,7 @@ export function emptyAgain(sql: Sql, index: Index): boolean {
   return row !== undefined;
 }
 
-/** An append that also changed its log's state, as a plain append. Any other entry stays as it is. */
+/** Turns an append that also changed its log's state into a plain append. Any other entry stays as it is. */
 export function withoutState(entry: Entry): Entry {
   const logged = entry.kind === "command" ? decodeLogEntry(entry.data) : null;
   if (logged?.kind !== "alter" || logged.batch === null) return entry;
@@ -322,7 +325,7 @@ export function withoutState(entry: Entry): Entry {
   return createEntry(entry.index, entry.term, "command", plain);
 }
 
-/** The most logs that are counted. Counting takes time, and more logs rarely change at once. */
+/** The most logs that are counted. Counting takes time, and it is rare that more logs change at once. */
 const logsMax = 1_000;
 
 /** As `Storage.deadBytes`. `view` is as of `upTo`; the rows up to `judgedIndex` have no dead records left. */

@@ -60,7 +60,7 @@ export function readTerm(sql: Sql, index: Index): Term | null {
   return row?.term ?? null;
 }
 
-/** As `LogReader.configuration`. Throws `StorageError` for a damaged one. */
+/** As `LogReader.configuration`. Throws `StorageError` for a damaged row. */
 export function readConfiguration(sql: Sql, upTo: Index): Entry | null {
   const [row] = sql
     .exec(
@@ -71,7 +71,7 @@ export function readConfiguration(sql: Sql, upTo: Index): Entry | null {
   return row === undefined ? null : toEntry(row);
 }
 
-/** As `LogReader.rows`. Throws `StorageError` for one that is damaged. */
+/** As `LogReader.rows`. Throws `StorageError` for a damaged row. */
 export function readRows(
   sql: Sql,
   from: Index,
@@ -90,7 +90,7 @@ export const readRaw = (sql: Sql, from: number, to: number): Iterable<EntryRow> 
     .raw<EntryRow>();
 
 /**
- * Finds where to cut, so that a second query can read the data. One query would not do: a half-read cursor keeps the table
+ * Finds where to cut, so that a second query can read the data. One query is not enough: a half-read cursor keeps the table
  * locked, and reading it to its end could need too much memory. The window function yields rows in order as it goes, so
  * SQLite reads no further than the cut.
  */

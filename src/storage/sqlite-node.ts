@@ -12,7 +12,7 @@ import type { Sql, SqlValue } from "./database.ts";
 
 /** How many of the last rows are compared with their neighbours at start. */
 const checkedRows = 256;
-/** A sleeping node checks fewer rows: it stopped in good order, and may start again for each request. */
+/** A sleeping node checks fewer rows: it stopped cleanly, and it may restart as often as once for each request. */
 const checkedRowsAsleep = 8;
 
 export function insertNode(sql: Sql, identity: Identity): void {
@@ -48,7 +48,7 @@ export function updateSnapshot(sql: Sql, { index, term, readableIndex }: Snapsho
 
 type JudgedRow = { snapshot_index: number; readable_index: number; judged_index: number };
 
-/** How far rows can be dead, how far a snapshot reached, and how far rows were judged. */
+/** The snapshot mark's `index` and `readableIndex`, and the index up to which rows were judged. */
 export function readJudged(sql: Sql): Record<"index" | "readableIndex" | "judgedIndex", Index> {
   const row = sql.exec<JudgedRow>("SELECT snapshot_index, readable_index, judged_index FROM node").one();
   return {
@@ -81,8 +81,8 @@ export function readBoot(sql: Sql): Boot {
 }
 
 /**
- * Whether the sleep mark is still in force. Within a term, a log that has grown beyond a mark is never cut back to it,
- * because the node held the same log as its leader.
+ * Whether the sleep mark is still in force. Within a term, a log that has grown beyond the mark is never cut back to the mark,
+ * because at the mark the node held the same log as its leader.
  */
 const isInForce = ({ sleepMark, hardState }: StoredNode, lastIndex: number): boolean =>
   sleepMark?.index === lastIndex && sleepMark.term === hardState.currentTerm;
@@ -149,7 +149,7 @@ function parseIdentity(json: string): Identity {
   }
 }
 
-/** The ends of the rows that can be replicated as entries; 0 if there are none. */
+/** The first and the last of the rows that can be replicated as entries; 0 if there are none. */
 function readEnds(sql: Sql, after: Index): { first: number; last: number; lastTerm: number } {
   return sql
     .exec<{ first: number; last: number; lastTerm: number }>(

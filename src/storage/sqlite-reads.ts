@@ -15,7 +15,7 @@ import { kindIn, toVolumeOf, traitsOf } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf } from "./schema.ts";
 import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
 
-/** With a bare `LIMIT ?`, SQLite plans by the value, and prepares the statement again at each use: twice the cost. */
+/** With a bare `LIMIT ?`, SQLite's plan depends on the value. So it prepares the statement at each use, at twice the cost. */
 export const limitTo = (parameter: number) => `LIMIT CAST(?${parameter} AS INTEGER)`;
 
 const isBeginning = kindIn(({ life }) => life === "begins");
@@ -26,7 +26,7 @@ export const isFreeing = `frees = 1 AND ${kindIn(({ frees }) => frees)}`;
 
 type SizeRow = [start: number, count: number, bytes: number];
 
-/** As `Storage.batchEntries`. Throws `StorageError` for a damaged one. */
+/** As `Storage.batchEntries`. Throws `StorageError` for a damaged row. */
 export function readBatchEntries(sql: Sql, range: BatchRange): readonly Entry[] {
   const page = takeWithin(readSizes(sql, range), range, ([start, count, bytes]) => ({
     records: recordsFrom(range.from, { start, count }),
@@ -50,8 +50,8 @@ export function readBatchEntries(sql: Sql, range: BatchRange): readonly Entry[] 
 }
 
 /**
- * Sizes are read first, for the reason given at `lastWithin`. They come in growing steps, because a few large batches can
- * fill a page.
+ * Sizes are read first, for the reason given at `lastWithin`. The first query reads only a few sizes, because a few large
+ * batches can fill a page. Each further query reads more.
  */
 function* readSizes(sql: Sql, range: BatchRange): Iterable<SizeRow> {
   let { from } = range;
@@ -123,8 +123,8 @@ export function readForkNames(sql: Sql, source: LogId, limit: number, upTo: Inde
 type HeadRow = [...life: LifeRow, seq: number, bytes: number, timestamp: number];
 
 /**
- * As `Storage.heads`. It is one statement, because starting one costs more than reading a row. The names are bound as JSON,
- * which does not limit their number.
+ * As `Storage.heads`. It is one statement, because starting a statement costs more than reading a row. The names are bound as
+ * JSON, which does not limit their number.
  */
 export function readHeads(sql: Sql, names: readonly string[], upTo: Index): readonly LogHead[] {
   const rows = sql
@@ -144,7 +144,7 @@ export function readHeads(sql: Sql, names: readonly string[], upTo: Index): read
   }));
 }
 
-/** An expression for the first key of the log `made.log` up to `?4`, also of a removed document; null if there is none. */
+/** An expression for the first key of the log `made.log` up to `?4`. Removed documents count too; null if there is none. */
 function firstKey(isAfter: string): string {
   // A blob sorts after all texts.
   const first = (isOfSort: string): string =>
@@ -190,7 +190,7 @@ export const readTouched = (sql: Sql, after: Index, upTo: Index): readonly LogId
 export const readFreed = (sql: Sql, after: Index, upTo: Index): readonly LogId[] =>
   readChanged(sql, after, upTo, isFreeing);
 
-/** The logs that rows of some kinds belong to, and the lives before those that began. */
+/** The lives that have a row matching `isOfKind`. For each life that began, also the previous life of its name. */
 function readChanged(sql: Sql, after: Index, upTo: Index, isOfKind: string): readonly LogId[] {
   const rows = sql
     .exec(

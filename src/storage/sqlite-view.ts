@@ -23,7 +23,7 @@ const batchColumns = "idx, term, producer_epoch AS epoch, producer_seq AS seq, s
 
 const tailQuery = `SELECT start + count AS seq, bytes, timestamp FROM entries WHERE idx = ${lastRowOf("?1", "?2")}`;
 
-/** Answers from the rows up to `upTo`. */
+/** A view of the logs that reads only the rows up to `upTo`. */
 export class SqliteView implements LogView {
   readonly #sql: Sql;
   readonly #upTo: Index;
@@ -149,7 +149,7 @@ type DocumentRow = [...entry: EntryRow, key: string, timestamp: number];
 /** The columns of a `DocumentRow`, in its order. */
 const documentColumns = `${entryColumns}, key, timestamp`;
 
-/** Null for a removed document. Throws `StorageError` for a damaged one. */
+/** Null for a removed document. Throws `StorageError` for a damaged row. */
 function toDocument([idx, term, kind, checksum, data, key, timestamp]: DocumentRow): Document | null {
   const value = toDocumentValue(toEntry([idx, term, kind, checksum, data]));
   return value === null ? null : { key, value, version: toIndex(idx), timestamp };

@@ -60,9 +60,9 @@ import { readDocuments, SqliteView } from "./sqlite-view.ts";
 export class SqliteStorage implements Storage {
   readonly #storage: Database;
   readonly #sql: Sql;
-  /** Null until it is needed, and after a failed write. */
+  /** Null before the first write, and after a failed write. */
   #lastIndex: number | null = null;
-  /** A write inside a transaction is part of it. A savepoint of its own would only cost time. */
+  /** A write inside a transaction is part of that transaction. A savepoint for the write would only cost time. */
   #inTransaction = false;
 
   constructor(storage: Database) {
@@ -252,8 +252,8 @@ function isOneStatement({ hardState, sleep, truncateFrom, snapshot, append }: Pe
 }
 
 /**
- * As `Storage.repair`. If the data is damaged, the checksum shows that the copy is of the same entry, and the other way
- * round. A node that has compacted further may have removed the records of a batch that can still be read here.
+ * As `Storage.repair`. The copy is of the same entry if its checksum or its data matches the row: the other one may be damaged.
+ * A node that has compacted further may have removed the records of a batch that can still be read here.
  */
 function repairRow(sql: Sql, copy: Entry): boolean {
   const { index, term, checksum, data } = copy;

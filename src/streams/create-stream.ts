@@ -117,7 +117,7 @@ export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | 
   throw invalidRequest("header", [{ path: ["stream-ttl"], message: "excludes Stream-Expires-At: give one" }]);
 }
 
-/** The source of a fork. Without an anchor, the fork has all of it. */
+/** The source of a fork. Without an anchor, the fork has all of the source. */
 interface ForkWish {
   readonly sourceName: string;
   readonly anchor: number | null;
@@ -156,13 +156,12 @@ function plain(contentType: string, body: Uint8Array): Beginning {
   return { contentType, records: toRecords(body, contentType), fork: null };
 }
 
-/** A position beyond every source. The leader refuses it, so all refusals come from one place and in one order. */
+/** A position beyond the end of any source. The leader refuses it, so all refusals come from one place and in one order. */
 const nowhere = Number.MAX_SAFE_INTEGER;
 
 /**
- * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the
- * source's records up to there. For bytes, it is within a record, and the part before it becomes the fork's own first
- * record.
+ * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the source's records
+ * up to there. For bytes, the sub-offset lies within a record, and the bytes before it become the fork's own first record.
  */
 async function forked(
   visit: Visit,
@@ -180,7 +179,7 @@ async function forked(
   return { contentType, records: first === null ? records : [first, ...records], fork: { ...place, at } };
 }
 
-/** Where a fork's own records begin, and the part of the source's record that it begins with. */
+/** Where a fork's own records begin, and the part of a source's record that becomes the first of them. */
 interface Cut {
   readonly at: number | null;
   readonly first: LogRecord | null;
@@ -220,7 +219,7 @@ async function recordAt(visit: Visit, name: string, seq: number): Promise<Uint8A
 /** Throws why a stream was not created. If it exists with other settings, the problem says which ones differ. */
 async function explainExisting(visit: Visit, command: CreateCommand, error: unknown): Promise<never> {
   if (!(error instanceof Problem) || error.kind !== "log-exists") throw error;
-  // Without an answer, or if its name is only held by its forks, the problem stays as it is.
+  // The problem stays as it is if no answer comes, or if the stream is deleted and only kept for its forks.
   const found = await ask(visit, { kind: "describe", name: command.name }, newest).catch(() => null);
   if (found === null || !("state" in found.result)) throw error;
   const differing = differences(command, found.result.state);

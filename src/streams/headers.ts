@@ -30,7 +30,7 @@ const digits = 16;
 const pattern = /^([0-9]{16})_([0-9]{16})$/;
 
 /**
- * The token of a place (§8). `byte` is 0, unless server-sent events of text stop within a record: they never split a character.
+ * The token of a place (§8). `byte` is 0, unless server-sent events of text stop within a record so as not to split a character.
  */
 export function formatOffset(seq: number, byte = 0): string {
   return [seq, byte].map((number) => String(number).padStart(digits, "0")).join("_");

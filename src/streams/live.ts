@@ -37,12 +37,12 @@ export async function longPoll(c: Context<AppEnv>, request: Live): Promise<Respo
   headers["Stream-Cursor"] = String(nextCursor(cursor, world.now(), world.random()));
   if (isEmpty(page)) return c.body(null, 204, { ...headers, "Cache-Control": "no-store" });
   Object.assign(headers, { "Content-Type": contentType }, cacheHeaders(c, page, start, null));
-  // A place within a record always has messages, so this is the first page.
+  // If the read starts within a record, the first page is never empty. So `start.byte` belongs to this page.
   const body = pageBody(page, kindOf(page.state.contentType), start.byte);
   return c.body(paidBody(c.req.raw, body), 200, headers);
 }
 
-/** The first page with records; an empty one if the stream is closed, or the time of the poll or of the token is over. */
+/** The first page with records. The page is empty if the stream is closed, the poll times out, or the token expires. */
 async function nextRecords({ first, reader, world, expiresAt }: Live): Promise<Page> {
   const deadline = deadlineOf(first, world.now(), LONG_POLL_MS, expiresAt);
   let page = first;
@@ -107,9 +107,9 @@ export interface EventSource {
 const utf8 = new TextEncoder();
 
 /**
- * The pages of a stream from `first` on, as events. The next page is read only when the reader has taken the last one,
- * so that a slow reader costs no memory. It ends with a closed stream, when its time or its pages are used up,
- * when its token expires, when another life of the stream begins, and when a page can't be read: a new request then learns why.
+ * The pages of a stream from `first` on, as events. The next page is read only when the reader has taken the last one, so that a
+ * slow reader costs no memory. The events end at the end of a closed stream, when their time or their pages are used up, when the
+ * token expires, when another life of the stream begins, and when a page can't be read: a new request then learns why.
  */
 export function eventStream(first: Page, source: EventSource): ReadableStream<Uint8Array> {
   const deadline = deadlineOf(first, source.now(), STREAM_MS, source.expiresAt);
@@ -133,14 +133,14 @@ export function eventStream(first: Page, source: EventSource): ReadableStream<Ui
         source.close();
         controller.close();
       },
-      // Closing during a wait would look like a lost node, and the wait would continue at another node.
+      // Closes only after the read. A close during a wait would look like a lost node, and the wait would move to another node.
       cancel: () => void reading.finally(() => source.close()).catch(() => {}),
     },
     { highWaterMark: 0 },
   );
 }
 
-/** The next page; null if there is none, or if the time was over while the reader took the last one. */
+/** The next page; null if there is none, or if the deadline passed before the reader took the previous page. */
 async function nextPage(
   source: EventSource,
   log: LogId,
@@ -158,11 +158,11 @@ async function nextPage(
   }
 }
 
-/** The length of an interval, ms. Within one, all live readers of a place share a URL, and so a cached answer. */
+/** The length of an interval, ms. Within an interval, live readers at the same offset share a URL, and so a cached answer. */
 const intervalMs = 20_000;
 /** 9 October 2024, where the protocol's count begins. */
 const epochMs = Date.UTC(2024, 9, 9);
-/** The largest jump of a cursor that is not behind the current interval, s. */
+/** A reader's cursor that has reached the current interval jumps ahead by at most this time, s. */
 const jitterSMax = 3_600;
 
 /** A bound above every cursor of this server. */

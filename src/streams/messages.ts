@@ -30,8 +30,8 @@ export function readMessages(request: Request): Promise<Uint8Array> {
 }
 
 /**
- * The records of a body. The bytes are one record. For JSON (§9.1) the value is one record, or each element of an
- * array. Throws the problems `invalid-body` and `too-large`.
+ * The records of a body. A body that is not JSON is one record. For JSON (§9.1), each element of an array is a record, and any
+ * other value is one record. Throws the problems `invalid-body` and `too-large`.
  */
 export function toRecords(body: Uint8Array, contentType: string | null): readonly LogRecord[] {
   if (body.length === 0) return [];
@@ -47,7 +47,7 @@ export function toRecords(body: Uint8Array, contentType: string | null): readonl
   const start = blanksEnd(body, hasByteOrderMark ? 3 : 0);
   const end = body[start] === openArray ? partsEnd(body, start, closeArray, take) : take(start);
   if (end !== none && blanksEnd(body, end) === body.length) return records;
-  // The parser says best what is wrong with the syntax.
+  // `JSON.parse` gives the best message about a syntax error.
   const value = parseJson(text);
   if (Array.isArray(value) && value.length > MESSAGES_MAX) {
     const detail = `A body has at most ${MESSAGES_MAX} messages.`;

@@ -59,9 +59,9 @@ interface Piece extends Place {
 const CARRIAGE_RETURN = 0x0d;
 
 /**
- * The pages of a stream as text. A writer may end a record within a character, and a page ends with a record. An incomplete
- * character is held back, and the place to continue is before it, so a reader that resumes there gets each byte once. At the
- * end of a closed stream nothing is held back.
+ * The pages of a stream as text. A writer may end a record in the middle of a character, so a page may end there too. An
+ * incomplete character is held back, and the place to continue is before it, so a reader that resumes there gets each byte once.
+ * At the end of a closed stream nothing is held back.
  */
 export class TextFlow {
   #held: readonly Piece[] = [];

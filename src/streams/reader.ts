@@ -31,8 +31,8 @@ export interface Start {
 }
 
 /**
- * The first page of a read. An offset is invalid if the stream has not reached it, or if no events can have ended there. Throws
- * the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
+ * The first page of a read. An offset is invalid if the stream has not reached it, or if it lies within a record at a byte where
+ * no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
  */
 export async function firstPage(reader: PageReader, start: Start): Promise<Page> {
   const page = await pageAt(reader, start.from);
@@ -72,8 +72,8 @@ export function pageHeaders(page: Page): Record<string, string> {
 
 /**
  * How long a page may be cached (§10.1), and its tag. Messages at a position never change. But a page at the end of an open
- * stream also says that there are no more, so `atTail` can set another rule for it. A page from `now` on differs each time.
- * Shared caches may keep only what everybody may read.
+ * stream also says that no more messages exist, so `atTail` can set another rule for that page. A page for the offset `now`
+ * differs each time. Shared caches may keep only what everybody may read.
  */
 export function cacheHeaders(
   c: Context,
@@ -93,8 +93,8 @@ export function cacheHeaders(
 }
 
 /**
- * The entity tag of a page (§10.1): the life of the stream, the records, the byte in the first one, and whether the page
- * reaches the tail or the close, because the headers say that too.
+ * The entity tag of a page (§10.1): the life of the stream, the records, the byte in the first one, and whether the page reaches
+ * the tail or the end of a closed stream, because the page's headers report this too.
  */
 export function etagOf(page: Page, byte = 0): string {
   const from = byte === 0 ? page.from : `${page.from}.${byte}`;

@@ -34,15 +34,15 @@ export type Route = Omit<Operation, "params" | "operationId"> & {
 };
 
 /**
- * Serves a route, and adds it to the document. Its handler validates, because the answers are the
- * protocol's.
+ * Serves a route, and adds it to the document. The handler validates the request itself, because the protocol prescribes the
+ * answers.
  */
 export function serveRoute(routes: Routes, route: Route, handler: Handler<AppEnv>): void {
   describeRoute(routes, route);
   routes.on(route.method, `/v1${route.path}`, handler);
 }
 
-/** Adds a route that is served elsewhere to the document. */
+/** Adds a route to the document, without serving it. */
 export function describeRoute(routes: Routes, route: Route): void {
   const { params, ...rest } = route;
   describe(routes, {
@@ -106,7 +106,7 @@ export function writeRefusal(refusal: Refusal, name: string): Problem {
     case "stale-producer-epoch":
       return withHeaders(refusalProblem(refusal, name), { "Producer-Epoch": String(refusal.epoch) });
     case "producer-sequence-gap":
-      // §5.2.1: a new epoch that does not begin at 0 is not a gap.
+      // §5.2.1: a new epoch that does not begin at 0 is an invalid request, not a gap.
       if (refusal.isNewEpoch) return invalidHeader("producer-seq", "must be 0 in a new epoch");
       return withHeaders(refusalProblem(refusal, name), {
         "Producer-Expected-Seq": String(refusal.expectedSeq),

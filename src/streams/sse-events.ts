@@ -36,8 +36,8 @@ export class PageEvents {
   }
 
   /**
-   * A page as one event `data`, if there is any data, and always one event `control`, which says where to continue.
-   * They are sent together, so that no reader gets half of the pair.
+   * A page as events: a `data` event if there is any data, and then always a `control` event, which says where to continue. They
+   * are sent together, so that no reader gets half of the pair.
    */
   of(page: Page, cursor: number): string {
     const { text, next } = this.#told(page);
@@ -70,8 +70,8 @@ function control(page: Page, next: Place, cursor: number): string {
 }
 
 /**
- * One event (HTML Standard §9.2.5). All line ends of that standard end a line here, so that no text can end the event.
- * A reader drops one space after the colon, so a line that begins with a space gets another one.
+ * One event (HTML Standard §9.2.5). Every kind of line end in `data` begins a new `data:` line, so that no text can end the
+ * event. A reader drops one space after the colon, so a line that begins with a space gets another one.
  */
 export function event(name: string, data: string): string {
   const lines = /[\r\n]/.test(data) ? withFieldNames(data) : data;

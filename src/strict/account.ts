@@ -9,7 +9,7 @@ import {
   type Usage,
 } from "./rules.ts";
 
-/** What the platform knows about an object. It outlasts the object's memory, and so holds none of it. */
+/** What the platform knows about an object. It outlasts the object's instances, so it must not keep their memory alive. */
 export interface Placement {
   name: string | undefined;
   bytes: number;
@@ -68,7 +68,7 @@ class Account {
     for (const item of items) if (this.isSpent(item)) throw this.refuse(item);
   }
 
-  /** Makes the platform's error. The log has it too, because the program may swallow it. */
+  /** Makes the platform's error. A rule's first error is also logged, because the program may swallow it. */
   refuse(rule: Rule): Error {
     const before = this.used.refused[rule] ?? 0;
     this.used.refused[rule] = before + 1;
@@ -98,7 +98,7 @@ class Account {
 /** The Worker and all objects of a local process share this module. */
 export const account = new Account();
 
-/** The work of an object that is under way. The object is billed as long as there is any. */
+/** The work of an object that is under way. The object is billed as long as it has any work. */
 export class Activity {
   readonly #work = new Set<unknown>();
   #isOver = false;
@@ -125,10 +125,7 @@ export class Activity {
   }
 }
 
-/**
- * A view of an object of the runtime in which some members are replaced. Its other methods still get the object itself as
- * `this`.
- */
+/** Wraps an object of the runtime, and replaces some of its members. The other methods still get the real object as `this`. */
 export function overlay<T extends object>(real: T, replaced: { readonly [K in keyof T]?: unknown }): T {
   return new Proxy(replaced as T, {
     getPrototypeOf: () => Object.getPrototypeOf(real),

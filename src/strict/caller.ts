@@ -14,11 +14,11 @@ type StubOptions = DurableObjectNamespaceGetDurableObjectOptions;
 
 /** What workerd calls an I/O context: one request of the Worker, or one instance of an object with all its events. */
 export class Caller<E extends object = object> {
-  /** The bindings, with the rules. */
+  /** The bindings, wrapped so that they enforce the rules. */
   readonly env: E;
   /** Null for the Worker, whose time is not billed. */
   readonly activity: Activity | null;
-  /** After this no call leaves, and no timer fires. */
+  /** Once this is true, no call is sent, and no timer fires. */
   isStopped = false;
   #depth = 0;
   #made = { fetches: 0, calls: 0 };
@@ -38,14 +38,14 @@ export class Caller<E extends object = object> {
     return withEnv(this.env, run) as T;
   }
 
-  /** The runtime calls the listeners of a request's signal without the `env`. Their timers and fetches need it. */
+  /** The runtime calls the listeners of a request's signal without the `env`. This adds it, for their timers and fetches. */
   adopt(signal: AbortSignal): void {
     const listen = signal.addEventListener.bind(signal);
     signal.addEventListener = (type, listener, options) =>
       listen(type, (event) => withEnv(this.env, () => (listener as EventListener)(event)), options);
   }
 
-  /** Makes a subrequest that holds one of the six places until its headers arrive. */
+  /** Makes a subrequest that holds one of the six allowed connections until the answer's headers arrive. */
   connect<T>(kind: "fetches" | "calls", send: () => Promise<T>, signal?: AbortSignal | null): Promise<T> {
     return this.#subrequest(kind, async () => {
       if (this.#connections < limits.connections) this.#connections += 1;
@@ -123,7 +123,7 @@ export class Caller<E extends object = object> {
   }
 }
 
-/** Carries a call to its object. Without faults it leaves in the same turn, as the output gate needs. */
+/** Carries a call to its object. Without faults the call is sent in the same turn, because the output gate needs that. */
 async function travel(stub: DurableObjectStub, request: Request, options?: StubOptions): Promise<Response> {
   const { maxRetries = 4, timeoutMs = 10_000 } = options?.retry ?? {};
   const wait = (ms: number) => scheduler.wait(ms, { signal: request.signal });

@@ -74,7 +74,7 @@ class Instance<E extends object> {
   readonly #activity = new Activity();
   readonly #caller: Caller<E>;
   readonly #object: DurableObject<unknown>;
-  /** A function for each event that is under way, which makes it fail. */
+  /** For each event under way: a function that makes the event fail. */
   readonly #events = new Set<(error: Error) => void>();
   #successor: Instance<E> | null = null;
   #hasWritten = false;
@@ -120,8 +120,8 @@ class Instance<E extends object> {
   }
 
   /**
-   * On Cloudflare an old instance reads its own copy of the rows. Here there is one copy, so it can read only until that
-   * changes.
+   * On Cloudflare an old instance reads its own copy of the rows. Here the instances share one copy, so the old instance can read
+   * only until its successor writes.
    */
   #touch(access: Access): void {
     const next = this.#successor;
@@ -153,8 +153,8 @@ class Instance<E extends object> {
 }
 
 /**
- * Constructs an object whose `ctx` behaves as `state`. The constructor of `DurableObject` takes only what inherits from the real
- * state, and then assigns the real one to `this.ctx`.
+ * Constructs an object whose `ctx` behaves as `state`. The constructor of `DurableObject` accepts only an object that inherits
+ * from the real state, and then assigns the real state to `this.ctx`.
  */
 function withState<T>(
   real: DurableObjectState,

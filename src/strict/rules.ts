@@ -3,7 +3,7 @@
 /** What Cloudflare bills an account for. */
 export interface Billed {
   readonly workerRequests: number;
-  /** Requests to objects, and alarms. 20 WebSocket messages count as one. */
+  /** Requests to objects, and alarms. 20 WebSocket messages count as one request. */
   readonly requests: number;
   readonly rowsRead: number;
   /** This includes index rows, and each alarm that was set. */
@@ -18,7 +18,7 @@ export interface Usage extends Billed {
   readonly depth: number;
   /** The most subrequests of one invocation. */
   readonly subrequests: number;
-  /** Connections that had to wait for one of the six places. */
+  /** Connections that had to wait, because six others were open. */
   readonly queued: number;
   /** How often a call to an object was sent again. */
   readonly retries: number;
@@ -36,7 +36,7 @@ export interface Conditions {
   readonly objectBytes?: number;
   /** The size of all databases together at which every one of them is full. */
   readonly accountBytes?: number;
-  /** How long a call to an object travels, and its answer too. */
+  /** How long a call travels to an object. The answer takes the same time. */
   readonly wayMs?: number;
   readonly alarmLateMs?: number;
   /** The share of attempts to call an object that never arrive, from 0 to 1. The runtime retries them. */

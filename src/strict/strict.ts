@@ -55,7 +55,7 @@ function refusalOf({ url, headers }: Request): Response | null {
   return account.isSpent("workerRequests") ? refuse("workerRequests", 429) : null;
 }
 
-/** Serves `local/requests.ts`. Each answer is the usage. */
+/** Serves the control routes that `local/requests.ts` calls. Each successful answer has the usage. */
 async function control(request: Request, env: object): Promise<Response> {
   const body = await request.text();
   if (!mayControl(request, env)) return new Response(null, { status: 403 });
@@ -84,7 +84,7 @@ async function control(request: Request, env: object): Promise<Response> {
   return Response.json(account.usage());
 }
 
-/** No web page may control the runtime. A cluster with an admin token asks for it. */
+/** No web page may control the runtime. If the cluster has an admin token, a request needs that token. */
 function mayControl({ headers }: Request, { ADMIN_TOKEN }: { readonly ADMIN_TOKEN?: string }): boolean {
   return !headers.has("Origin") && (!ADMIN_TOKEN || headers.get("Authorization") === `Bearer ${ADMIN_TOKEN}`);
 }

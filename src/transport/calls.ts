@@ -20,7 +20,7 @@ const controlTimeoutMs = 5_000;
 
 /**
  * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region of a
- * removed node may be unknown, and is then empty. Such a node was placed before.
+ * removed node may be unknown, and is then empty. Such a node needs no hint, because it was placed already.
  */
 export interface NodeAddress {
   readonly cluster: string;
@@ -40,7 +40,7 @@ export const paths = {
   socket: "/socket",
 } as const;
 
-/** A link to a node, for one object or one request of the Worker. A link that has failed stays broken. */
+/** A link to a node. It belongs to one object, or to one request of the Worker. A link that has failed stays broken. */
 export interface NodeLink {
   /** The node's name, for errors. */
   readonly name: string;
@@ -93,7 +93,7 @@ export async function askNode<R extends Request>(
     if (!("arrivedAt" in reply)) return reply;
     const { arrivedAt } = reply;
     const isRight = clocks.heard(link.name, { sentAt, arrivedAt, answeredAt: Date.now() });
-    // Nothing has happened, and now the node's clock is known better.
+    // If the request was refused because of a wrong `beganAt`, nothing has happened. Ask again, with the corrected clock.
     if (isRight || timeoutMs === 0 || !isAboutTime(reply.answer)) return reply;
   }
 }
@@ -165,8 +165,8 @@ export interface Deletion {
 }
 
 /**
- * Tells a node of a deletion, or that it was taken back. The first call restarts the node, which answers the second. Throws
- * `TransportError`.
+ * Tells a node of a deletion, or that it was taken back. The first call restarts the node, so only the second call gets an
+ * answer. Throws `TransportError`.
  */
 export async function tellDeletion(
   nodes: DurableObjectNamespace,
@@ -178,7 +178,7 @@ export async function tellDeletion(
 }
 
 /**
- * Opens a WebSocket to a node; `opening` says what for. The response has status 101 if the node accepts, and otherwise the
+ * Opens a WebSocket to a node; `opening` says what for. The response has status 101 if the node accepts. Otherwise it gives the
  * reason. Throws `TransportError`.
  */
 export async function openSocket(
@@ -263,7 +263,7 @@ const origin = "https://node";
 
 const urlOf = (path: string): string => `${origin}${path}`;
 
-/** Which of `paths` a request to a node's object has. */
+/** The path of a request to a node's object: one of `paths`. */
 export function pathOf({ url }: globalThis.Request): string {
   const query = url.indexOf("?");
   return url.slice(origin.length, query === -1 ? undefined : query);

@@ -27,9 +27,9 @@ const newsTimeoutMs = 5_000;
 const clockTimeoutMs = 10_000;
 
 /**
- * A link that carries news to a deliverer. It keeps its stub, because news cause commands and commands cause news. A new
- * stub is one call deeper than the latest event of its object, and Cloudflare refuses the 16th call of a chain. A kept stub
- * keeps its depth.
+ * A link that carries news to a deliverer. It keeps its stub, because news cause commands and commands cause news. Cloudflare
+ * refuses the 16th call in such a chain. A new stub is one call deeper than the latest event of the object that makes it, but a
+ * kept stub keeps its depth.
  */
 export class NewsLink {
   readonly #deliverers: DurableObjectNamespace;
@@ -41,7 +41,10 @@ export class NewsLink {
     this.#cluster = cluster;
   }
 
-  /** Reports that logs have changed; null: any may have. Once this resolves, they will be checked. Throws `TransportError`. */
+  /**
+   * Reports that logs have changed; null: any may have. Once this resolves, the deliverer will check them. Throws
+   * `TransportError`.
+   */
   async tell(names: readonly string[] | null): Promise<void> {
     const isKept = this.#stub !== null;
     // The request that made the first subscription has placed the deliverer already.
@@ -59,7 +62,7 @@ export class NewsLink {
 }
 
 /**
- * Announces that a cluster will be deleted or taken back. If that is cut off, the deliverer completes it. Throws
+ * Announces that a cluster will be deleted or taken back. If that change is interrupted, the deliverer completes it. Throws
  * `TransportError`.
  */
 export async function settleLater(
@@ -80,8 +83,8 @@ export async function forgetSubscriptions(
 }
 
 /**
- * How far the deliverer's clock is ahead of `now` at least, ms. The true value is larger by the time that the answer took.
- * Throws `TransportError`.
+ * A lower bound on how far the deliverer's clock is ahead of `now`, ms. The true value is larger by the time that the answer
+ * took. Throws `TransportError`.
  */
 export async function clockAheadMs(
   deliverers: DurableObjectNamespace,

@@ -9,7 +9,7 @@ import { type After, Clock } from "./time.ts";
 export const costMs = {
   request: 1,
   write: 2,
-  /** A command among others, a message of a session, or a page of a tail. */
+  /** One of several commands in a request, a message of a session, or a page of a tail. */
   item: 0.05,
   /** A row that is read: a batch, a log of a list, a document. */
   row: 0.03,
@@ -42,7 +42,7 @@ const burstMs = 500;
 /** How long a tenant counts as present after its last work, ms. */
 const presentMs = 10_000;
 
-/** With this many accounts, the settled ones are dropped. */
+/** Once there are this many accounts, accounts without debt and without waiting work are dropped. */
 const accountsMax = 10_000;
 
 interface Account {
@@ -189,7 +189,7 @@ export function resultCostMs(result: QueryResult): number {
     case "log-not-found":
       return costMs.row;
     case "log-gone":
-      // To find the fork that still reads the log, the node may walk a chain of the greatest length.
+      // To find the fork that still reads the log, the node may walk the longest possible chain of forks.
       return 200 * costMs.row;
   }
 }
@@ -198,8 +198,8 @@ const rowsCostMs = (rows: readonly Uint8Array[]): number =>
   rows.reduce((sum, { length }) => sum + costMs.row + length * costMs.byteSent, 0);
 
 /**
- * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant alone gets
- * half. However much the others hold, half of the rest is there for the next tenant.
+ * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant that is alone
+ * gets half. However much the others hold, the next tenant can take half of the rest.
  */
 export class Shares {
   readonly #size: number;

@@ -8,7 +8,7 @@ import type { Asker } from "../raft/state.ts";
 import type { Entry, Index, NodeId } from "../raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
 
-/** A request to a node, from the Worker or from a follower on its behalf. */
+/** A request to a node, from the Worker or from a follower on the Worker's behalf. */
 export type Request = Carried &
   (
     | CommandRequest
@@ -24,9 +24,9 @@ export type Request = Carried &
 export interface Carried {
   /** The header of W3C Trace Context. Set if the Worker logs the request; then the nodes log it too. */
   readonly traceparent?: string;
-  /** The tenant whose share it uses: the prefix of its token. Absent: the token is for the whole cluster. */
+  /** The tenant whose share the request uses: the prefix of the request's token. Absent: the token is for the whole cluster. */
   readonly tenant?: string;
-  /** The limits in its token. */
+  /** The limits in the request's token. */
   readonly limits?: Limits;
 }
 
@@ -45,8 +45,8 @@ export interface CommandRequest<C extends Command = Command> extends Dated {
 }
 
 /**
- * Commands that the leader decides one after the other, with no other command in between. Each sees the writes of those
- * before it.
+ * Commands that the leader decides one after the other, with no other command in between. Each command sees the writes of the
+ * earlier ones.
  */
 export interface CommandsRequest<C extends Command = Command> extends Dated {
   readonly kind: "commands";
@@ -87,7 +87,7 @@ export interface QueryRequest<Q extends Query = Query> {
   readonly query: Q;
   /** `linearizable` sees everything that was acknowledged before the request. `local` sees what this node has committed. */
   readonly consistency: "linearizable" | "local";
-  /** A node that has not committed this index reads as with `linearizable`. 0: none. */
+  /** If the node has not committed this index, the read is `linearizable`. 0: none. */
   readonly minIndex: Index;
 }
 
@@ -194,7 +194,7 @@ export interface ExportQuery {
   readonly bytesMax: number;
 }
 
-/** What the logs with a prefix hold. One answer covers some of them, in the order of their names. */
+/** What the logs with a prefix hold. One answer covers some of these logs, in the order of their names. */
 export interface UsageQuery {
   readonly kind: "usage";
   readonly prefix: string;
@@ -265,7 +265,7 @@ export interface RecoverRefused {
   readonly configurationIndex: Index;
 }
 
-/** A query's result, and the committed index as of which it is true. */
+/** A query's result, and the committed index at which it was read. */
 export interface QueryAnswer<R extends QueryResult = QueryResult> {
   readonly kind: "result";
   readonly result: R;
@@ -309,7 +309,7 @@ export interface Page {
   readonly log: LogId;
   /** The first record of the page. The first batch may begin before it. */
   readonly from: Seq;
-  /** Where the next page begins. Records of the last batch at or after it are not part of this page. */
+  /** Where the next page begins. The last batch may have records from here on, but they are not part of this page. */
   readonly next: Seq;
   readonly tail: Seq;
   readonly earliest: Seq;
@@ -326,7 +326,7 @@ export interface Description {
   readonly name: string;
   readonly log: LogId;
   readonly tail: Seq;
-  /** Bytes of the batches that are not trimmed, without those of a fork's source. */
+  /** Bytes of the batches that are not trimmed. For a fork, the batches of its source don't count. */
   readonly bytes: number;
   readonly state: LogState;
   /** Timestamp of the log's last entry, ms since the epoch. */
@@ -345,7 +345,7 @@ export interface LogEnds {
   readonly log: LogId;
   /** Where this life began. */
   readonly start: Seq;
-  /** Records before it are not new, because they were restored. */
+  /** Records before this position are not new, because they were restored. */
   readonly fresh: Seq;
   readonly earliest: Seq;
   readonly tail: Seq;
@@ -371,11 +371,11 @@ export interface Logs {
   readonly next: string | null;
 }
 
-/** Rows that are live, and maybe some that later ones replace. */
+/** The rows that are not dead, and maybe some rows that later rows replace. */
 export interface Rows {
   readonly kind: "rows";
   readonly entries: readonly Entry[];
-  /** There are no other rows up to here. */
+  /** `entries` has all rows from the query's `after` up to this index. */
   readonly upTo: Index;
   /** Some records are in the archive, and so in no row. */
   readonly isArchived: boolean;
@@ -405,7 +405,7 @@ export interface ExportedBatch extends StoredBatch {
   readonly producer: ProducerTuple | null;
 }
 
-/** The request failed. Every reason but `outcome-unknown` means that nothing happened. So must every new reason. */
+/** The request failed. Every reason but `outcome-unknown` means that nothing happened. A new reason must mean that too. */
 export interface Failure {
   readonly kind: "failure";
   readonly reason: FailureReason;
@@ -422,7 +422,7 @@ export const failureReasons = [
   "not-leader",
   /** An entry of another leader has replaced the proposal. */
   "superseded",
-  /** Too many bytes are under way, of the tenant or of all. */
+  /** Too many bytes are under way, from this tenant or from all tenants together. */
   "busy",
   /** The storage of a member has no room for more records or logs. */
   "storage-full",
@@ -434,9 +434,9 @@ export const failureReasons = [
   "account-limit",
   /** A node runs an older version that does not know this request, or has not said yet which version it runs. */
   "upgrade-under-way",
-  /** The tenant has as many requests under way in this node as it leaves free to others, or has used its share of the time. */
+  /** The tenant has used its share of this node's places for requests (see `Shares`), or its share of the node's time. */
   "too-many-requests",
-  /** Too many reads wait, by the same rule, at this node or at the leader that it asked. */
+  /** Too many reads wait (see `Shares`), at this node or at the leader that this node asked. */
   "too-many-readers",
   /** A read was not confirmed in time. */
   "timeout",

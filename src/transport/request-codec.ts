@@ -53,7 +53,7 @@ export function decodeReply<R extends Request>(request: R, body: Uint8Array): Da
   };
 }
 
-/** An answer with only the failures that this version knows. */
+/** The same answer, with each unknown reason of a failure replaced: see `toFailure`. */
 function toAnswer(answer: Answer): Answer {
   if (answer.kind === "failure") return toFailure(answer);
   if (answer.kind !== "outcomes") return answer;
@@ -66,7 +66,7 @@ function toFailure(failure: Failure): Failure {
   return isKnownReason ? failure : { ...failure, reason: "upgrade-under-way" };
 }
 
-/** Both ends are this program, at most one version apart, so only the outline is checked. */
+/** Both ends are this program, at most one version apart, so only one field is checked. */
 function withField<T>(value: unknown, field: keyof T): T {
   if (typeof value !== "object" || value === null || !(field in value)) {
     throw new CodecError(`a message without ${String(field)}`);

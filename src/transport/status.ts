@@ -23,7 +23,7 @@ export interface Status {
   /** Damaged segments of snapshots count too. */
   readonly corruptEntries: number;
   readonly load: LoadStatus;
-  /** Whether this node, while it leads, hands over to where most appends enter. */
+  /** Whether this node, while it leads, hands over to the member where most appends enter. */
   readonly followsWriters: boolean;
   /** The last hand-over that this node began since its object started. */
   readonly handedOver: HandOver | null;
@@ -31,7 +31,7 @@ export interface Status {
   readonly clock: number;
   readonly asleep: boolean;
   readonly counters: Counters;
-  /** Only a node in its object has measures. */
+  /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
 }
 
@@ -93,7 +93,7 @@ export interface MemberMeasures {
   /** If a failed request was handed on, both nodes may count it. */
   readonly failures: Counts;
   readonly elections: number;
-  /** Terms whose leader it has heard of, after the first. */
+  /** The number of terms whose leader it has heard of, not counting the first. */
   readonly leaderChanges: number;
   readonly leaderlessMs: number;
   readonly lostCalls: Counts;
@@ -113,7 +113,7 @@ export interface ObjectMeasures {
   /** Ms since the epoch. */
   readonly startedAt: number;
   readonly storageBytes: number;
-  /** The shortest of the last calls, by peer. It includes a disk only if all of these calls carried entries. */
+  /** The shortest of the last calls, by peer. It includes the time of a disk write only if all of these calls carried entries. */
   readonly roundTripsMs: Counts;
   /** HTTP requests from the Worker and from peers, also for status and metrics. */
   readonly requests: number;
@@ -150,7 +150,7 @@ export interface Durations {
 /** Numbers by a label, such as a reason or a peer. */
 export type Counts = Readonly<Record<string, number>>;
 
-/** The subscriptions of a cluster that do not go on by themselves. */
+/** The subscriptions of a cluster that are delayed or stuck. */
 export interface SubscriptionDelays {
   /** No worker has claimed their wake. */
   readonly waiting: Delayed;

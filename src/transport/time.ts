@@ -14,7 +14,8 @@ interface Deadline {
 
 /**
  * Many deadlines with one timer. Most deadlines are cancelled long before they are reached, and a timer would be the most
- * expensive part of each. The timer may outlast them, but never by more than `lingerMs`: it keeps the object in memory.
+ * expensive part of each. The timer may outlast the deadlines, but never by more than `lingerMs`, because a timer keeps the
+ * object in memory.
  */
 export class Deadlines {
   readonly #now: () => number;
@@ -65,7 +66,7 @@ export class Deadlines {
 
 /**
  * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
- * `AbortSignal.timeout` would not do: its timer outlives the answer, and keeps the object in memory.
+ * `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
  */
 export async function inTime<T>(
   timeoutMs: number,
@@ -81,7 +82,7 @@ export async function inTime<T>(
   }
 }
 
-/** Time for consensus and for shares. It follows the wall clock, but does not go back if that is set back. */
+/** Time for consensus and for shares. It follows the wall clock, but never goes back, even if the wall clock does. */
 export class Clock {
   readonly #wallNow: () => number;
   #lastWall: number;
@@ -123,12 +124,12 @@ const quickMs = 1_000;
 
 /** The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours, and may jump. */
 export class Clocks {
-  /** How much the clock of a node is ahead of ours, at most, ms. */
+  /** An upper bound on how far the clock of each node is ahead of ours, ms. */
   readonly #aheadMs = new Map<string, number>();
 
   /**
-   * What a node's clock showed at the moment `at` on ours. It may be too late by the time that the fastest call takes to get
-   * there. Null: not known.
+   * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as the fastest call takes
+   * to reach the node. Null: not known.
    */
   there(node: string, at: number): number | null {
     const aheadMs = this.#aheadMs.get(node);

@@ -14,7 +14,7 @@ const lagMax = 10_000;
 /** Above this share of its storage, a node is nearly full. */
 const storageShareMax = 0.8;
 
-/** Nodes within this share of the fullest node count as full too. */
+/** A node also counts as full if its share of used storage is this close to the fullest node's share. */
 const fullShareSpread = 0.03;
 
 /** More elections in a minute than this get a warning. */
@@ -85,7 +85,7 @@ export function lacksMajority({ configuration, members }: ClusterStatus): boolea
   return configuration === null || silentMajority(configuration, members) !== null;
 }
 
-/** How many more of these voters may fail, with `added` new ones. Voters that don't answer have failed already. */
+/** How many more of these voters may fail, after `added` new voters have joined. Voters that don't answer have failed already. */
 export function toleranceText(voters: readonly ClusterMember[], added = 0): string {
   const silent = voters.filter((member) => !isThere(member));
   const spare = Math.max(0, Math.floor((voters.length + added - 1) / 2) - silent.length);
@@ -125,7 +125,7 @@ function stopped({ configuration, leader, members }: ClusterStatus): Health | nu
   return { level: "down", text: `There is no leader, and the storage of ${named(full)} is nearly full.` };
 }
 
-/** What to do if `needed` of the silent members must come back. Without its storage, a node never does. */
+/** What to do if `needed` of the silent members must come back. A node that has lost its storage never comes back. */
 function wayBack(silent: readonly ClusterMember[], needed: number): string {
   const hopeful = silent.filter((member) => !hasLostStorage(member));
   const recover = "see `timberline recover --help`";
@@ -192,6 +192,6 @@ function named(members: readonly ClusterMember[]): string {
   return `${names.length === 1 ? "node" : "nodes"} ${new Intl.ListFormat("en").format(names)}`;
 }
 
-/** What is the matter with one member, or with several. */
+/** Names the members, followed by the text for `one` member or for `several`. */
 const told = (members: readonly ClusterMember[], one: string, several: string): string =>
   `${named(members)} ${members.length === 1 ? one : several}`;

@@ -44,7 +44,7 @@ export interface Permissions {
 }
 
 /**
- * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows whether it is genuine.
+ * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows if the token is genuine.
  */
 export function signedPermissions(token: string): Permissions | null {
   const { exp, actions, prefix, cluster = "main", limits } = claimsOf(token);

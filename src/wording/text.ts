@@ -21,7 +21,7 @@ export function span(ms: number): string {
   return `${Math.round(ms / unitMs)} ${unit}`;
 }
 
-/** The largest unit of which a time span is a whole number. */
+/** The largest unit that divides a time span without a remainder. */
 export function unitOf(ms: number): (typeof timeUnits)[number] {
   return timeUnits.find(([, unitMs]) => ms % unitMs === 0) ?? timeUnits[3];
 }
@@ -66,7 +66,10 @@ export function visibleLines(text: string): string {
   return text.replace(/(?!\t|\r?\n)[\p{Cc}\p{Bidi_C}]/gu, signOf);
 }
 
-/** The visible form of a control character. JSON escapes the first 32 itself, and stays valid with the form of the others. */
+/**
+ * The visible form of a control character. JSON stays valid: it never has the first 32 characters unescaped, and all others
+ * become `\uXXXX`.
+ */
 function signOf(character: string): string {
   const code = character.charCodeAt(0);
   return code < 0x20 ? `^${String.fromCharCode(code + 0x40)}` : `\\u${code.toString(16).padStart(4, "0")}`;

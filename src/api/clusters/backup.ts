@@ -69,9 +69,9 @@ export function backupRoute(routes: Routes, api: Api): void {
 }
 
 /**
- * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. Compaction may
- * remove any row, so the first backup creates a log that is never deleted, and all replicas keep its time of creation.
- * Returns 0 if there is no room for that log: a full cluster must be backed up before it is trimmed.
+ * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. Compaction may remove
+ * any row. So the first backup creates a log that is never deleted, and all replicas keep the time of that log's creation.
+ * Returns 0 if there is no room for that log: it must be possible to back up a full cluster before trimming it.
  */
 async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
   try {
@@ -95,13 +95,13 @@ const queriesMax = 900;
 /**
  * Reads the parts of a backup from the nodes. A page has the rows as they are at that moment, without rows that a committed entry
  * has replaced. The backup is complete once a page reaches its node's commit index. No page may come from a node that is behind
- * the node before.
+ * the node of the previous page.
  */
 export class BackupSource {
   /** Each query has a deadline of its own. */
   readonly #visit: () => Promise<Visit>;
   #queries = 0;
-  /** The backup must reach this index, because records that were trimmed before it may be missing. */
+  /** The backup must reach this index: it may lack archived records that an entry up to this index has trimmed. */
   #endMin = 0;
 
   constructor(visit: () => Promise<Visit>) {
@@ -146,7 +146,7 @@ export class BackupSource {
     yield encodePart({ kind: "end", index: page.index, at: api.world.now() });
   }
 
-  /** A page of rows. The records of a volume come before its row, so that a backup that has the row has them too. */
+  /** A page of rows. The records of a volume come before its row, so that a backup with the row always has the records too. */
   async *#partsOf({ result, index }: QueryAnswer<Rows>, after: Index): AsyncGenerator<Part, void, undefined> {
     const { entries, upTo, isArchived } = result;
     let [reached, begin] = [after, 0];

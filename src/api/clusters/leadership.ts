@@ -94,7 +94,7 @@ async function termLed(
   while (world.now() < until) {
     const member = roster.present(cluster).members.find((candidate) => candidate.id === id);
     if (member === undefined) throw nodeNotFound(cluster.name, id);
-    // Asks only this member, because another one that hangs would delay this.
+    // Asks only this member, because another member that hangs would delay the answer.
     const status = await statusOf(call.nodes, member, until - world.now());
     if (typeof status !== "string" && status.role === "leader") return status.currentTerm;
     await world.sleep(Math.min(pollMs, Math.max(0, until - world.now())));
@@ -133,7 +133,7 @@ export function abortRoute(routes: Routes, api: Api): void {
   });
 }
 
-/** A leader that crashes in its sleep goes on in its term. After two requests in a row it stays awake for a while. */
+/** A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a while. */
 async function keepAwake(at: Visit): Promise<void> {
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
   for (let asked = 0; asked < 2; asked += 1) await ask(at, query, newest);

@@ -140,7 +140,7 @@ interface AskedChange {
   /** The regions of the nodes to add. */
   readonly regions: readonly string[];
   readonly remove: readonly NodeId[];
-  /** Only if the configuration in force has this index; null for any. */
+  /** The change happens only if the configuration in force has this index; null: any index. */
   readonly expectedIndex: Index | null;
 }
 
@@ -170,9 +170,9 @@ async function changeMembers(
 }
 
 /**
- * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their cluster, are not members of it, and stay
- * silent. Then the leader is asked for the change, but only from the configuration that they were set up with. If the
- * change never happens, such a node does no harm, and the next change finds it again.
+ * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their cluster, are not members of it, and
+ * stay silent. Then the leader is asked for the change, on the condition that the configuration is still the one that the new
+ * nodes were set up with. If the change never happens, such a node does no harm, and the next change finds it again.
  */
 async function attempt(
   { router, world }: Api,
@@ -203,7 +203,7 @@ function assertSize({ voters, learners }: Configuration, { regions, remove }: As
   if (size < 1 || size > NODES_MAX) throw clusterSize(size);
 }
 
-/** Sets up the new nodes. A number is skipped if a change that never happened left a node with it in another region. */
+/** Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region. */
 async function setUpEach(
   nodes: Nodes,
   { name: cluster, regions: bootstrapRegions }: Cluster,

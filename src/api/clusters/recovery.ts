@@ -16,7 +16,7 @@ import type { NodeAddress } from "../../transport/calls.ts";
 import type { Failure, RecoverRefused } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
-/** During a change of members, a cluster has the old and the new ones. */
+/** During a change of members, a cluster has both its old and its new members. */
 const membersMax = 2 * NODES_MAX;
 
 const recoveryInput = z
@@ -94,8 +94,8 @@ async function recover(
 }
 
 /**
- * Finds a node's address by asking the nodes that can be reached. An unknown number is not tried, because that would create
- * its object in the wrong place.
+ * Finds a node's address by asking the nodes that can be reached. A node with an unknown number is not called, because the call
+ * would create its object in the wrong region.
  */
 async function findNode(
   { roster, world }: Api,
@@ -104,9 +104,9 @@ async function findNode(
   id: NodeId,
 ): Promise<NodeAddress> {
   const known = [...roster.present(cluster).members, ...cluster.members];
-  // Lost nodes may use up all the time that they get.
+  // Only half of the time: lost nodes may not answer until the timeout.
   const { found, limit } = await survey(call.nodes, known, (call.deadline - world.now()) / 2);
-  // Nodes that a limit has silenced are not lost.
+  // Nodes that are silent because of a limit of the account are not lost.
   if (limit !== undefined) throw limitReached(limit);
   const status = found.get(id) ?? "absent";
   if (status === "absent") throw nodeNotFound(cluster.name, id);

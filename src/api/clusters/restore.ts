@@ -187,7 +187,7 @@ function isBatch(records: Uint8Array, count: number): boolean {
   }
 }
 
-/** Whether readers can decode a record: its value must have its format, and no header name may occur twice. */
+/** Whether readers can decode a record: its value must match its format, and no header name may occur twice. */
 function isSound(reader: BatchReader): boolean {
   const headers = reader.headers();
   if (new Set(headers.map(([name]) => name)).size < headers.length) return false;
@@ -206,7 +206,7 @@ function isJson(value: Uint8Array): boolean {
   }
 }
 
-/** Inverts a table from a number to first bytes of MessagePack values. */
+/** Turns a table of number → first bytes (of MessagePack values) into a map of first byte → number. */
 const byFirstByte = (firsts: Readonly<Record<number, readonly number[]>>): ReadonlyMap<number, number> =>
   new Map(Object.entries(firsts).flatMap(([entry, all]) => all.map((first) => [first, Number(entry)])));
 
@@ -217,7 +217,7 @@ const lengthBytes = byFirstByte({
   4: [0xc6, 0xc9, 0xdb, 0xdd, 0xdf],
 });
 
-/** How many more bytes a number or an extension has than its length says. */
+/** The bytes of a number or an extension that its length does not count. */
 const fixedBytes = byFirstByte({
   1: [0xc7, 0xc8, 0xc9, 0xcc, 0xd0],
   2: [0xcd, 0xd1, 0xd4],

@@ -84,7 +84,7 @@ export async function surveyCluster(
     seen.statuses.some(({ identity, asleep }) => asleep && identity.id === id),
   );
   const [first] = sleepers;
-  // A leader that hangs has used up the time of this call.
+  // No deadline: a leader that hangs may have used up the time of this call.
   if (seen.leader === null && first !== undefined && sleepers.length > members.length / 2)
     await router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, cluster, first);
   return seen;

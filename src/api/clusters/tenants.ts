@@ -30,7 +30,7 @@ const path = "/v1/clusters/{cluster}/tenants";
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
 
-/** How long the members and the deliverer may take to say what they have seen, ms. */
+/** How long the members and the deliverer may take to report on the tenants, ms. */
 const seenMs = 2_000;
 
 const tenantParams = z.object({
@@ -188,7 +188,7 @@ interface Seen {
   readonly owners: ReadonlyMap<string, number> | null;
 }
 
-/** `asksMembers` is only for the owner of the cluster: no tenant's share bounds the work for a member's status. */
+/** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's share. */
 async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
   const [survey, owners] = await Promise.all([
     asksMembers ? surveyCluster(api, { ...call, deadline: api.world.now() + seenMs }, cluster) : null,

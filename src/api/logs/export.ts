@@ -64,7 +64,7 @@ export function exportRoute(routes: Routes, api: Api): void {
       const whole = found(answer, name);
       const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
       const page = { ...whole, next };
-      // A page that began later would silently leave out records.
+      // A page that begins after `from` would silently leave out records.
       if (from !== undefined)
         assertWithin({ at: "seq", seq: from }, { earliest: page.from, tail: page.tail }, name);
       const lines = new Blob(page.batches.map((batch) => linesOf(page, batch)));

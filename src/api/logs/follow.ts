@@ -18,7 +18,7 @@ import type { PageStart } from "../../transport/protocol.ts";
 /** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
 const longestBeatMs = 86_400_000;
 
-/** The shortest time between signs of life that a reader can ask for, ms. No tenant pays for the Worker's time that they cost. */
+/** The shortest time between signs of life that a reader can ask for, ms. They cost the Worker time that no tenant pays for. */
 const shortestBeatMs = 1_000;
 
 /** A log to follow. */
@@ -54,7 +54,7 @@ export async function followByEvents(followed: Followed): Promise<Response> {
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
   const { webSocket } = await open(followed, first, "events", null);
   if (webSocket === null) throw new Error("a node took a socket and gave none");
-  // A lost reader shows only at the next write, and keeps the log alive until then.
+  // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time to live.
   const silenceMs = waitWithin(page.state, Math.max(shortestBeatMs, followed.query.wait || SILENCE_MS));
   // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
   const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
@@ -86,7 +86,7 @@ function renewals({ c, at, log, query }: Followed, state: Settings): readonly Be
     try {
       await renew(await visit(c, at.api, query.timeout_ms), log, state, true);
     } catch (error) {
-      // If the log is gone its tail ends. If no node answers, this is tried again later.
+      // If the log is gone, the node ends the tail. If no node answers, the renewal is tried again later.
       if (!(error instanceof Problem)) throw error;
     }
   };
@@ -102,7 +102,7 @@ async function open(
   // The socket may only read this log.
   const grant = { actions: [], prefix: log, cluster: at.cluster.name, expiresAt };
   const position = positionAt(log, first, TAIL_CREDIT);
-  // Without a place the leader has served the page, and tails spread over the others.
+  // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
   const call = at.call.place === null ? at.call : reader.atSameNode(at.call);
   return openSocket({ ...at, call }, { face, grant, protocol, position });
 }
@@ -119,7 +119,7 @@ function lastEventId({ c, query }: Followed): PageStart | null {
   throw invalidRequest(part, [{ path: [name], message: "must be the id of an event" }]);
 }
 
-/** An event stream sends a sign of life after a silence of one to two times this length, ms. */
+/** An event stream sends a sign of life after a silence of between this time and twice this time, ms. */
 const SILENCE_MS = 15_000;
 
 const reconnectAfterMs = 500;
@@ -135,9 +135,9 @@ interface Beat {
 }
 
 /**
- * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them.
- * At most the credit of the node's tail and one more batch wait here. The stream ends when the tail ends, after `lastsMs`
- * (null: never), or when `payer` has no room left. A new request then learns the reason, or continues at another node.
+ * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them. The bytes
+ * that wait here are at most the tail's credit plus one batch. The stream ends when the tail ends, after `lastsMs` (null: never),
+ * or when `payer` has no room left. A new request then learns the reason, or continues at another node.
  */
 export function eventStream(
   socket: NodeSocket,

@@ -96,7 +96,7 @@ async function create(at: Visit, name: string, input: LogInput): Promise<Created
   const sets = (["retention", "archive"] as const).filter((setting) => input[setting] !== undefined);
   const wanted = { settings: settingsOf(input), fork, sets };
   if (fork !== null) {
-    // Another log of this name is refused, before any of its settings change.
+    // If a different log has this name, the request is refused before any of that log's settings change.
     const outcome = await carryOut(at, createCommand(name, { ...wanted, existing: "match" }));
     if (outcome.fresh || sets.length === 0) return outcome;
   }

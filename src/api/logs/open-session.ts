@@ -52,7 +52,7 @@ async function openSession(c: Context<AppEnv>, api: Api): Promise<Response> {
   return openSocket(at, { face: "session", grant, protocol, position: null });
 }
 
-/** A token without any permission here can't keep a socket open. */
+/** A token that may neither read nor append in this cluster can't open a session. */
 async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   const grant = await authenticate(c, credentialOfFollower(c, false));
   const action = grant.actions.find((one) => one !== "admin") ?? "read";

@@ -117,7 +117,7 @@ export function readRoute(routes: Routes, api: Api): void {
   serve(routes, operation, (c, { params, query, grant }) => read(c, api, params.log, query, grant));
 }
 
-/** A request that follows the log may have a browser's token. */
+/** A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol. */
 function authorizeReader(c: Context<AppEnv>): Promise<Grant> {
   return authorize(c, "read", c.req.param("log") ?? "", credentialOfFollower(c, prefersEvents(c)));
 }
@@ -180,7 +180,7 @@ const foreign: Readonly<
   },
 };
 
-/** The form that a request asks for. Throws the problem `invalid-request` for parameters that have no meaning there. */
+/** The form that a request asks for. Throws the problem `invalid-request` for parameters that this form does not use. */
 function readingForm(c: Context<AppEnv>, format: ReadFormat): ReadingForm {
   const asked = formOf(c, format);
   const { called, query, header } = foreign[asked.form];

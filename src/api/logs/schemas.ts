@@ -37,7 +37,7 @@ export const logExample = {
   ...{ created_at: 1_767_225_600_000, timestamp: 1_767_225_600_000 },
 };
 
-/** A log has this one shape: alone, in a list, and after its creation. */
+/** The JSON of a log. It is the same alone, in a list, and after its creation. */
 export const logOutput = z
   .object({
     name: z.string().describe("The log's name."),

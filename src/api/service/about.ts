@@ -78,7 +78,9 @@ export function healthRoutes(routes: Routes, api: Api): void {
   });
 }
 
-/** Whether a majority follows the leader. A leader without one still reports itself as leader for an election timeout. */
+/**
+ * Whether a majority follows the leader. A leader that has lost its majority reports itself as leader for an election timeout.
+ */
 function hasLeader({ leader, configuration, found }: Survey): boolean {
   if (leader === null || configuration === null) return false;
   const follows = (id: NodeId): boolean => {
@@ -102,7 +104,7 @@ const documentConfig = {
 /** The document of each app is made once, because that takes long. */
 const documents = new WeakMap<LazyApp, string>();
 
-/** `GET /openapi.json`, from the schemas that validate. */
+/** `GET /openapi.json`, made from the schemas that validate the requests. */
 export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<Response> {
   const document = documents.get(app) ?? documentOf(await app.descriptions());
   documents.set(app, document);

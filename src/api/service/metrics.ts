@@ -169,7 +169,7 @@ async function consumersOfLog(at: Visit, log: string): Promise<readonly Consumpt
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
   const { result } = await ask(at, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
-  // The tail is asked for second, so that it is not before the positions.
+  // The tail is read after the positions, so that no position is beyond it.
   const { result: after } = await ask(at, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
   return result.documents.map((document) => {

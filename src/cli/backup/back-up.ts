@@ -69,7 +69,7 @@ async function writeBackup(path: string, before: Ends | null, command: Command):
   }
 }
 
-/** Why a backup does not go on. An answer that breaks off gives no reason, but the status may. */
+/** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
 async function reasonOf(error: unknown, target: Target): Promise<string> {
   const cluster = new Timberline({ ...target, retryForMs: 0 }).cluster();
   const status = await cluster.status().catch(() => null);
@@ -82,13 +82,13 @@ async function reasonOf(error: unknown, target: Target): Promise<string> {
 
 const otherCluster = "The earlier backup is of another cluster, or was made before a recovery.";
 
-/** A backup that is being written, and maybe goes on from another one. */
+/** A backup that is being written. It may continue an earlier backup. */
 export class BackupFile implements Destination {
   readonly #file: FileHandle;
   readonly #before: Ends | null;
   /** The backup's head; null: the file is still empty. */
   head: Head | null = null;
-  /** This file, or the backup before it, has all rows up to here. */
+  /** This file, or the backup before it, has all rows up to this index. */
   after: number;
 
   private constructor(file: FileHandle, before: Ends | null) {
@@ -109,7 +109,7 @@ export class BackupFile implements Destination {
         if (part.kind === "end" || (part.kind === "rows" && part.after !== file.after)) break;
         file.#has(part);
         read += frame(payload).length;
-        // Archived parts belong to the rows after them, and come again with these rows.
+        // Archived parts belong to the rows that follow them. If those rows are missing, the server sends the parts again.
         if (part.kind !== "archived") length = read;
       }
     } catch (error) {

@@ -66,7 +66,7 @@ export interface ImportTarget {
   readonly now: number;
 }
 
-/** What a new log has when it is finished. */
+/** The state that an imported log gets in the last step. */
 const plain = {
   ...{ closed: false, closedBy: null, fencingToken: null, writerSeq: null },
   ...{ retention: keepAll, archive: archiveByDefault, ttlSeconds: null, expiresAt: null },
@@ -97,7 +97,10 @@ function beginAt(start: Seq, createdAt: number, contentType: string | null): Beg
   return { kind: "begin", start, beyond: start, createdAt, contentType, fork: null };
 }
 
-/** The batches of a file. Records share a batch if they did so at their producer, or have the same time. */
+/**
+ * The batches of a file. Records share a batch if their producer sent them together. Records without a producer share a batch if
+ * they have the same time.
+ */
 async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
   let batch: Imported[] = [];
   let bytes = 0;
@@ -129,7 +132,7 @@ function assertFits({ number }: Line, imported: Imported, next: number, target: 
     throw new Failure(
       `Line ${number} has the place ${next}, but records have places below ${RESTORED_SEQ_MAX}.`,
     );
-  // Times of a log can be later than this machine's, whose clock may be behind.
+  // A time in the future is allowed, because this machine's clock may be behind.
   if (timestamp > EXPIRES_AT_MAX)
     throw new Failure(`Line ${number} has a time after the year 9999: it is ms since 1970.`);
   if (target.contentType === JSON_TYPE && record.format !== "json")

@@ -44,7 +44,7 @@ const kafkaLine = z.object({
   offset: natural.optional(),
 });
 
-/** A record, with what its line says of its past. */
+/** A record, with its original sequence number, time and producer if its line has them. */
 export interface Imported extends Pick<z.infer<typeof recordLine>, "seq" | "timestamp" | "producer"> {
   readonly record: LogRecord;
 }
@@ -75,11 +75,11 @@ function fromRecord(line: Line): Imported {
   return { ...past, record };
 }
 
-/** The record of a Kafka message. Offsets may have gaps, so the record gets a new place, and its offset as a header. */
+/** The record of a Kafka message. Offsets may have gaps, so the record gets a new place. Its offset becomes a header. */
 function fromKafka(line: Line): Imported {
   const message = checked(line, kafkaLine);
   const { key, value = message.payload, timestamp = message.ts, offset } = message;
-  // A message that deletes its key has null, which is kept. A line without any value is something else.
+  // A message that deletes its key has the value null, which is kept. Only a missing value is an error.
   if (value === undefined)
     throw new Failure(`Line ${line.number} is not a Kafka message: it needs a value or a payload.`);
   const { headers: given } = message;

@@ -10,8 +10,8 @@ export interface Ends {
 }
 
 /**
- * The parts of a backup, which may be in several files: each goes on where the one before it ends. All must be whole. Throws
- * `Failure`, which names the file.
+ * The parts of a backup, which may be in several files: each file continues where the previous one ends. All files must be
+ * complete. Throws `Failure`, which names the file.
  */
 export async function* partsIn(paths: readonly string[]): AsyncGenerator<Part> {
   let head: Head | null = null;

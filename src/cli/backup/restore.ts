@@ -36,7 +36,7 @@ export interface RestoreOptions {
   readonly subscriptions?: true;
 }
 
-/** Brings back what the options choose, to the cluster that they name. */
+/** Restores what the options select into the cluster that the command names. */
 export async function restore(
   paths: readonly string[],
   options: RestoreOptions,
@@ -141,8 +141,8 @@ function subscriptionsText({ subscriptions }: Summary, areRestored: boolean): st
 type LogsByName = ReadonlyMap<string, FoundLog>;
 
 /**
- * Creates the subscriptions of a backup again, each as far as it was. Their logs must exist. A subscription whose id is taken
- * stays as it is. If some are refused, it creates the others and then throws `Failure`.
+ * Creates the subscriptions of a backup again, each with its saved positions. Their logs must exist. A subscription whose id is
+ * taken stays as it is. If the server refuses some subscriptions, this creates the others and then throws `Failure`.
  */
 async function restoreSubscriptions(
   timberline: Timberline,
@@ -173,7 +173,7 @@ async function make(
   logs: LogsByName,
 ): Promise<void> {
   const from = new Map(links.map((link) => [link.path, firstOpen(link, logs.get(link.path))]));
-  // The settings still name logs that were unlinked later. They must stay the same for a program that sends them at each start.
+  // The settings still name logs that were unlinked later. Keep the settings: a program may send them at each start.
   const unlinked = configuration.streams.filter((path) => !from.has(path));
   for (const path of unlinked) from.set(path, logs.get(path)?.tail ?? 0);
   await subscription.create({ ...settingsOf(configuration), from: Object.fromEntries(from) });
@@ -192,7 +192,7 @@ function settingsOf(configuration: SubscriptionConfiguration): SubscriptionSetti
   };
 }
 
-/** The first record of a log that is not done. If the name has a new life since, it is that life's first record. */
+/** The first record of a log that is not done. If the log was deleted and created again, this is the new log's first record. */
 function firstOpen({ log, acked }: Link, found: FoundLog | undefined): number {
   if (found === undefined) return 0;
   return log === null || log === found.id ? Math.min(acked, found.tail) : found.state.start;

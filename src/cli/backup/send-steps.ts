@@ -84,8 +84,8 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
 
 /**
  * The tails of the logs that an earlier run has begun, by name. `wanted` has the names of all logs to restore. `only` is the
- * single log to restore; null: the whole cluster. Throws `Failure` if a wanted name has a log that is not `from` the same file.
- * On the first run, any log in the cluster is in the way.
+ * single log to restore; null: the whole cluster. Throws `Failure` if a log with a wanted name exists, but was not restored from
+ * the file that `from` names. The first run for a whole cluster throws if the cluster has any log.
  */
 export async function tailsOf(
   timberline: Timberline,

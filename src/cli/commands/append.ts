@@ -51,7 +51,7 @@ async function append(
   const { connection, timberline } = connect(command);
   const onCreated = (): void => say(`Created the log ${log}.`);
   const target = { connection, log, id: id ?? randomId(), ...terms, onCreated };
-  // Only a batch can carry a condition, so then the last batch must wait for the end of the input.
+  // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of the input.
   const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
   const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);
   const startedAt = performance.now();
@@ -73,7 +73,7 @@ async function append(
   await answer(command, total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
 }
 
-/** Appends in full batches. They are the same each time, so another run can go on. */
+/** Appends in full batches. Each run makes the same batches, so a later run can continue an interrupted one. */
 async function appendFiles(
   inputs: readonly Input[],
   format: InputFormat,
@@ -108,7 +108,7 @@ async function appendFiles(
   }
 }
 
-/** Appends what has come, without waiting for more. */
+/** Appends records as they arrive, without waiting for a full batch. */
 async function appendLive(
   inputs: readonly Input[],
   format: InputFormat,
@@ -123,7 +123,7 @@ async function appendLive(
     return total;
   } catch (error) {
     const appended = total === nothing ? "Appended nothing" : `Appended ${placeOf(total)}`;
-    // Batches go one after the other, so none is under way when the input ends. But the last one may have failed.
+    // Batches go one after the other, so none is under way when the input ends. But the last batch may have failed.
     if (error === stop.signal.reason) throw new Failure(`Interrupted. ${appended}.`, exitCodes.interrupted);
     if (total !== nothing) say(`${appended}. The rest failed:`);
     throw error;

@@ -23,7 +23,7 @@ export function backupCommand(program: Command): void {
     )
     .option("--since <FILE>", "only what came after the backup in this file, which `restore` then needs too")
     .action(async (file: string, { since }: { readonly since?: string }, command: Command) => {
-      // Few commands need what reads and writes backups.
+      // Loaded on demand, because few commands need this code.
       const { backUp } = await import("../backup/back-up.ts");
       await backUp(file, since, command);
     });
@@ -42,7 +42,7 @@ export function restoreCommand(program: Command): void {
     .option("--keep-all", "without retention and time to live, which may delete old records at once")
     .option("--subscriptions", "also the subscriptions, which wake workers and call webhooks from then on")
     .action(async (files: readonly string[], options: RestoreOptions, command: Command) => {
-      // Few commands need what reads backups.
+      // Loaded on demand, because few commands need this code.
       const { restore } = await import("../backup/restore.ts");
       await restore(files, options, command);
     });
@@ -107,7 +107,7 @@ export function importCommand(program: Command): void {
     )
     .option("--content-type <TYPE>", "the media type of all records")
     .action(async (log: string, file: string, options: ImportOptions, command: Command) => {
-      // Few commands need what checks these files.
+      // Loaded on demand, because few commands need this code.
       const { importLog } = await import("../backup/import-log.ts");
       await importLog(log, file, options, command);
     });

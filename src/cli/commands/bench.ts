@@ -10,7 +10,7 @@ import { duration, type GlobalOptions, name, whole } from "../options.ts";
 import { addYes, answer, onInterrupt, regions, say } from "../output.ts";
 import type { RehearseOptions } from "../rehearse/run.ts";
 
-/** The time to live of the log, s. It deletes a log that a crash leaves behind. */
+/** The time to live of the log, s. So the log is deleted even if this program crashes. */
 const ttlS = 600;
 
 interface BenchOptions {
@@ -74,10 +74,10 @@ function resultText({ appends, reads }: Result, { writers, size }: BenchOptions)
 
 const usualRegions = "wnam,enam,weur";
 
-/** The default number of writers. More could use up a day of the free plan, and so stop the account's other objects. */
+/** The default number of writers. More could use up the free plan's daily limit, and so stop the account's other objects. */
 const usualWriters = 128;
 
-/** `timberline rehearse`: a trial of the real thing, before anything depends on it. */
+/** `timberline rehearse`: a trial deployment, before anything depends on a real one. */
 export function rehearseCommand(program: Command): void {
   addYes(program.command("rehearse"))
     .description(
@@ -101,7 +101,7 @@ export function rehearseCommand(program: Command): void {
         command.error(
           "error: a rehearsal makes its own cluster. `timberline bench` measures one that exists.",
         );
-      // Other commands start faster without it.
+      // Loaded on demand, so that other commands start faster.
       const { runRehearsal } = await import("../rehearse/run.ts");
       await runRehearsal(options, command);
     });

@@ -80,7 +80,7 @@ async function show(command: Command, log: string, consumer: ConsumerState): Pro
     const worker = lease === null ? "No worker has it." : `Its worker is ${leaseText(lease)}.`;
     return `${name} goes on at record ${position}. ${worker}`;
   });
-  // The command has succeeded, also if its token may not read the log.
+  // The command has succeeded, even if its token may not read the log.
   const described = await connect(command)
     .timberline.log(log)
     .describe()

@@ -38,7 +38,7 @@ export function devCommand(program: Command): void {
     )
     .action(async (options: DevOptions, command: Command) => {
       refuseBadAuthorization(options, command);
-      // Only this command needs what runs a cluster, and a newer Node.
+      // Loaded on demand: only this command needs this code, which requires a newer Node.
       const { serve } = await import("../../local/serve.ts");
       await serve({
         port: options.port ?? null,
@@ -55,7 +55,7 @@ function isTarget(url: string): boolean {
   try {
     return targetOf({}).url === url;
   } catch {
-    // Another cluster of this project, which does not run.
+    // Commands speak to another cluster of this project, and that cluster is stopped.
     return false;
   }
 }

@@ -106,7 +106,7 @@ async function create(name: string, options: CreateOptions, command: Command): P
   };
   const fixed = fixedSettings(options);
   const log = connect(command).timberline.log(name);
-  // The rules come second: they may drop records of a log that exists.
+  // The rules are set in a second request, because they may drop records if the log exists.
   const found = await log.create(fixed);
   if (!found.created) assertHas(found, fixed);
   const kept = retentionText(found.retention);
@@ -141,7 +141,7 @@ function assertHas(log: LogCreated, fixed: LogSettings): void {
   );
 }
 
-/** Whether the log has records, and one of the wanted limits is lower than it is now. */
+/** Whether the log has records, and one of the wanted limits is lower than the current one. */
 function mayDrop({ earliest, tail, retention }: LogCreated, wanted: Retention): boolean {
   const bounds = ["ageMs", "records", "bytes"] as const;
   return (

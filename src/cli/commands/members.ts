@@ -75,7 +75,7 @@ async function untilStable(cluster: Cluster, added: readonly number[]): Promise<
   for (;;) {
     const status = await cluster.status();
     if (status.configuration?.state === "stable") return status.configuration;
-    // The limit may last for hours, and each look uses up more of the account's requests.
+    // The limit may last for hours, and each poll uses up more of the account's requests.
     if (status.accountLimit !== undefined) throw new Failure(healthOf(status).text);
     await setTimeout(pollMs);
   }
@@ -99,7 +99,7 @@ export function transferCommand(program: Command): void {
     .argument("<node>", "its number, as `timberline status` shows it", whole(1))
     .action(async (node: number, _: object, command: Command) => {
       const cluster = connect(command).timberline.cluster();
-      // Appends wait during each attempt, so a hopeless one is not made. The token may not allow the status.
+      // Appends wait during a transfer, so don't try one that must fail. The token may not be allowed to read the status.
       const status = await cluster.status().catch(() => null);
       if (status?.members.some(({ id, state }) => id === node && state !== "started"))
         throw new Failure(`Node ${node} is down, so it can't lead. \`timberline status\` shows more.`);

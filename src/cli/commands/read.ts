@@ -44,7 +44,7 @@ async function read(
   const path = logPath(log, "records");
   const pages = readLines(connection, path, { ...range, limit: Math.min(limit, pageRecords) });
   const isOnTerminal = output === undefined && process.stdout.isTTY;
-  // The records themselves show how far it is.
+  // On a terminal, the records themselves show the progress.
   const progress = isOnTerminal ? null : showProgress("Reading");
   const chosen = isJson(command) ? "json" : format;
   async function* chunks(): AsyncGenerator<Buffer> {
@@ -112,7 +112,7 @@ export async function* followLines(
   path: string,
   from: Position,
 ): AsyncGenerator<LinesPage> {
-  // The first page has all earlier appends. So later pages need not ask the leader.
+  // The first read is linearizable, so it sees all earlier appends. Later pages need not ask the leader.
   let page = await linesPage(connection, path, { from });
   const patient = new Connection({ ...connection.options, retryForMs: Number.POSITIVE_INFINITY });
   patient.saw(connection.index);

@@ -106,7 +106,7 @@ interface Check extends Health {
   readonly what: string;
 }
 
-/** How far the server lets a token's clock be off, ms. */
+/** The clock difference that the server allows when it checks a token, ms. */
 const clockMsMax = 5_000;
 const answerMs = 10_000;
 
@@ -132,7 +132,7 @@ interface Service {
   readonly date: string | null;
 }
 
-/** Asks the cheapest route, because the free plan gives a request 10 ms. Throws unless Timberline answers. */
+/** Asks the cheapest route, because the free plan gives a request 10 ms of processor time. Throws unless Timberline answers. */
 async function serviceAt({ target: { url } }: Client): Promise<Service> {
   const health = `${url.replace(/\/+$/, "")}/healthz`;
   const response = await fetch(health, { signal: AbortSignal.timeout(answerMs) }).catch((error: unknown) => {
@@ -154,7 +154,7 @@ function versionCheck(theirs: string, own: string): Check {
   return { what: "version", level: "warning", text };
 }
 
-/** Checks this machine's clock. `aheadMs`: how far the server's clock is ahead, by a header with whole seconds. */
+/** Checks this machine's clock. `aheadMs`: how far the server's clock is ahead. Its `Date` header has only whole seconds. */
 function clockCheck(aheadMs: number): Check {
   if (Math.abs(aheadMs) <= clockMsMax)
     return { what: "clock", level: "well", text: "This machine's clock is right." };

@@ -79,7 +79,7 @@ async function create(id: string, options: CreateOptions, command: Command): Pro
 async function remove(id: string, sure: Sure, command: Command): Promise<void> {
   await confirm(`This deletes the subscription ${id}, and how far its workers were.`, sure);
   const subscription = connect(command).timberline.subscription(id);
-  // Deleting succeeds also for a mistyped id. A token that may delete does not have to allow reading.
+  // Deleting succeeds even for a mistyped id, so read first. But a token may allow deleting without allowing reading.
   await subscription.get().catch((error: unknown) => {
     if (!isProblem(error, "forbidden")) throw error;
   });

@@ -114,7 +114,7 @@ export function tokenCommand(program: Command): void {
     .action(inspect);
 }
 
-/** Makes a token. Standard output has nothing else, so a shell can take it. */
+/** Makes a token. Standard output has only the token, so a shell can capture it. */
 async function create(actions: readonly string[], options: CreateOptions, command: Command): Promise<void> {
   const { prefix, expires = dayMs, issuer, audience, secretStdin } = options;
   const secret = await secretFrom(process.env.JWT_SECRET, secretStdin);

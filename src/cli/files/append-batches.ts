@@ -7,8 +7,8 @@ import { Failure } from "../failure.ts";
 import { bytesIn, type Outgoing } from "./records.ts";
 
 /**
- * Where batches go, and on which terms. `expectedSeq` is the place of the first record, and no other writer may come between the
- * batches. `close` goes with the last batch. Each batch has the other terms.
+ * Where batches go, and with which options. `expectedSeq` is the place of the first record, and no other writer may come between
+ * the batches. `close` is sent with the last batch. The other options are sent with every batch.
  */
 export interface AppendTarget extends AppendTerms {
   readonly connection: Connection;
@@ -26,7 +26,7 @@ export interface Total {
   readonly duplicates: number;
   /** The position of the first record; null: there is none yet, or it is no longer known. */
   readonly start: number | null;
-  /** One past the last record; null: as for `start`. */
+  /** One past the last record; null: there is none yet, or it is no longer known. */
   readonly end: number | null;
   /** Whether the log is known to be closed now. */
   readonly closed: boolean;
@@ -36,7 +36,7 @@ export const nothing: Total = { records: 0, duplicates: 0, start: null, end: nul
 
 interface Batch {
   readonly records: readonly string[];
-  /** True if the input has ended. A batch of a live input leaves before that is known. */
+  /** True if the input has ended. A batch of a live input is sent before that is known. */
   readonly isLast: boolean;
 }
 

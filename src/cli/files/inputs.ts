@@ -24,7 +24,7 @@ export async function inputsOf(paths: readonly string[]): Promise<readonly Input
   );
 }
 
-/** Throws `Failure` if nothing can be read there. */
+/** Throws `Failure` if the path does not exist, or is a directory. */
 async function assertFile(path: string): Promise<Stats> {
   const found = await stat(path).catch(() => null);
   if (found === null) throw new Failure(`There is no file ${path}.`);
@@ -38,7 +38,7 @@ export async function assertLasting(path: string): Promise<void> {
   throw new Failure("This reads its input more than once, so it needs a file: write the input to one first.");
 }
 
-/** The records of all inputs, in order. Throws `Failure`, which names the input, and the reason of the signal. */
+/** The records of all inputs, in order. Throws a `Failure` that names the input, or the signal's reason. */
 export async function* recordsIn(
   inputs: readonly Input[],
   format: InputFormat,

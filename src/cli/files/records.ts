@@ -29,17 +29,17 @@ export interface Outgoing {
 
 type Headers = Readonly<Record<string, string>>;
 
-/** Marks a record that no newline follows when its log is read. */
+/** The header of a record whose input did not end with a newline. `read` adds no newline after such a record. */
 const lineEnd = { name: "line-end", none: "none" };
 const lineEndBytes = lineEnd.name.length + lineEnd.none.length;
 const newline = Buffer.from("\n");
 
 const asLines = " With --format lines each line is stored as it is.";
 
-/** The longest line that `read --json` writes, bytes. JSON can take six bytes for one, and the line has headers too. */
+/** The longest line that `read --json` writes, bytes. JSON may escape one byte as six, and the line has headers too. */
 export const writtenBytesMax = 8 * RECORD_BYTES_MAX;
 
-/** The records of an input, chunk by chunk. Throws `Failure` for what can't be a record. */
+/** The records of an input, chunk by chunk. Throws `Failure` for input that can't be a record. */
 export async function* recordsOf(
   chunks: AsyncIterable<Buffer>,
   format: InputFormat,
@@ -53,7 +53,7 @@ export async function* recordsOf(
     yield lines.filter((line) => format === "lines" || !isBlank(line)).map(encode);
 }
 
-/** The bytes of a record in the form of the API, and its newline: as they were before they were appended. */
+/** The original bytes of a record, with its newline if it had one. `line` is the record in the form of the API. */
 export function bytesIn(line: string): Buffer {
   const { headers, data, base64 } = JSON.parse(line) as {
     readonly headers?: Headers;
@@ -110,7 +110,7 @@ function parsed({ bytes, number }: Line, advice: string): unknown {
   } catch (error) {
     throw new Failure(`Line ${number} is not JSON: ${(error as Error).message}.${advice}`);
   }
-  // A record is one level around its value.
+  // A record adds one level of nesting around its value.
   if (valueEnd(bytes, blanksEnd(bytes, 0), JSON_DEPTH_MAX + 1) === none)
     throw new Failure(`Line ${number} ${unscannable}.${advice}`);
   return value;

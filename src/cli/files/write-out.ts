@@ -11,7 +11,7 @@ import { Failure } from "../failure.ts";
 import { say, styled } from "../output.ts";
 import { bytesIn } from "./records.ts";
 
-/** Writes to a file, or to the standard output. A file appears, or changes, only once all is there. */
+/** Writes to a file, or to the standard output. A file is created or replaced only when all chunks are written. */
 export async function writeOut(
   chunks: AsyncIterable<string | Buffer>,
   path: string | undefined,
@@ -33,7 +33,7 @@ async function isSpecial(path: string): Promise<boolean> {
 
 async function replace(path: string, source: Readable): Promise<void> {
   const partial = `${path}.partial`;
-  // A private file stays private. Only a new file gets a mode, so the file of an interrupted run is removed first.
+  // A private file stays private. `mode` applies only to a new file, so the partial file of an interrupted run is removed first.
   const mode = (await stat(path).catch(() => null))?.mode;
   await rm(partial, { force: true });
   try {
@@ -94,7 +94,7 @@ export function showProgress(verb: string, unit = "records"): Progress {
 
 function barProgress(verb: string, unit: string): Progress {
   const format = `${verb} {bar} {percentage}% | {value}/{total} ${unit} | {eta_formatted} left`;
-  // The bar changes nothing of the terminal, and takes no signals: so Ctrl-C ends the program as always.
+  // The bar changes no settings of the terminal, and handles no signals. So Ctrl-C ends the program as always.
   const terminal = { stream: process.stderr, linewrap: true, gracefulExit: false };
   const bar = new SingleBar({ format, ...terminal }, Presets.shades_classic);
   return {

@@ -33,7 +33,7 @@ interface Analytics {
   readonly viewer: { readonly accounts: readonly { readonly invocations: Sums; readonly periodic: Sums }[] };
 }
 
-/** Asks Cloudflare's API for what wrangler has no command for. It only reads. docs/guides/rehearsal.md has the sources. */
+/** Calls Cloudflare's API where wrangler has no command. It only reads. docs/guides/rehearsal.md has the sources. */
 export class Account {
   readonly #id: string;
   readonly #headers: Readonly<Record<string, string>>;
@@ -53,7 +53,7 @@ export class Account {
     return (await this.#get(`services/${name}`)) !== null;
   }
 
-  /** What the nodes of a Worker that is younger than a day have done. Waits until the analytics show at least `requests`. */
+  /** The billed work of a Worker's nodes in the last 24 hours. Waits until the analytics show at least `requests`. */
   async billed(worker: string, requests: number, signal: AbortSignal): Promise<Work> {
     const namespace = await this.#nodesOf(worker);
     let before: Work | null = null;

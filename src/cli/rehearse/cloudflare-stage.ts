@@ -57,7 +57,7 @@ export class CloudflareStage implements Stage {
   async open({ script, vars, token }: TrialWorker, signal: AbortSignal): Promise<string> {
     const account = await this.#account();
     const subdomain = await account.subdomain();
-    // Wrangler might register one, and that would stay.
+    // Wrangler might register a subdomain, which would stay after the rehearsal.
     if (subdomain === null)
       throw new Error("The account has no workers.dev subdomain. Choose one in Cloudflare's dashboard.");
     this.#secrets.keep(`${subdomain}.workers.dev`);
@@ -72,7 +72,7 @@ export class CloudflareStage implements Stage {
     await this.#write("secrets.json", { ADMIN_TOKEN: token });
     signal.throwIfAborted();
     say(`If this program is killed, remove the Worker yourself: ${this.#removal()}`);
-    // A deployment that fails may have uploaded the Worker before.
+    // Even a failed deployment may have uploaded the Worker.
     this.#mayExist = true;
     await this.#wrangler("deploy", "--name", this.name, "--secrets-file", "secrets.json");
     const lines = (await readFile(this.#outputFile(), "utf8")).trim().split("\n");
@@ -88,7 +88,7 @@ export class CloudflareStage implements Stage {
   async close(): Promise<void> {
     for (let attempt = 1; this.#mayExist; attempt += 1) {
       try {
-        // Without `--force` wrangler asks. The objects and their storage go with the Worker.
+        // Without `--force` wrangler asks for confirmation. The objects and their storage are deleted with the Worker.
         await this.#wrangler("delete", "--name", this.name, "--force");
         this.#mayExist = false;
       } catch (error) {
@@ -120,8 +120,8 @@ export class CloudflareStage implements Stage {
   }
 
   /**
-   * Runs wrangler away from the user's project, whose configuration names the user's Worker. Ctrl-C does not end it: an upload
-   * that is cut off could arrive after the removal.
+   * Runs wrangler away from the user's project, whose configuration names the user's Worker. Ctrl-C does not end wrangler: an
+   * upload that is cut off could arrive after the removal.
    */
   async #wrangler(...args: readonly string[]): Promise<string> {
     const tool = findTool("wrangler");
@@ -167,7 +167,7 @@ function credentialsIn(printed: string): {
   }
 }
 
-/** The settings of a new project, but without a log, which would stay after the Worker. */
+/** The settings of a new project, but without the Worker's log, which would remain after the Worker is removed. */
 const trialConfig = {
   main: "worker.js",
   compatibility_date: compatibilityDate,

@@ -14,7 +14,7 @@ import { failover, latencies, roundTrips, statusOf, throughput, wake } from "./t
 /** How long a new address at workers.dev may take to reach its Worker, ms. */
 const readyPatienceMs = 180_000;
 const readyPollMs = 1_000;
-/** A step hangs if it takes this much longer than the steady load, ms. */
+/** A step counts as stuck if it takes this much longer than the steady load, ms. */
 const stepPatienceMs = 1_200_000;
 
 interface Setting {
@@ -27,7 +27,7 @@ interface Setting {
 
 type Step = (trial: Trial) => Promise<readonly Finding[]>;
 
-/** Starts the trial cluster, takes all steps, and removes it. What fails becomes a finding, and no finding has a secret. */
+/** Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No finding has a secret. */
 export async function rehearse(plan: Plan, setting: Setting): Promise<readonly Finding[]> {
   const { stage, secrets, signal } = setting;
   const findings: Finding[] = [];

@@ -62,7 +62,7 @@ const tableOf = (findings: readonly Finding[]): string =>
     findings.map(({ what, verdict, result }) => [what, verdict, result]),
   );
 
-/** What Ctrl-C, `kill` and a closed terminal do. At first they end the program. */
+/** Handles Ctrl-C, `kill` and a closed terminal. Until `defer` is called, they end the program. */
 class Interruption {
   #stop: AbortController | null = null;
 
@@ -72,7 +72,10 @@ class Interruption {
     process.stderr.on("error", () => undefined);
   }
 
-  /** From now on an interruption only aborts the returned signal. A second one does too, because `npx` passes Ctrl-C on again. */
+  /**
+   * From now on an interruption only aborts the returned signal. Even a second interruption does not end the program, because
+   * `npx` passes Ctrl-C on again.
+   */
   defer(): AbortSignal {
     this.#stop = new AbortController();
     return this.#stop.signal;
@@ -122,7 +125,7 @@ export class LocalStage implements Stage {
   }
 }
 
-/** The work of one node for the whole public suite and the short steps: a local count, rounded up. */
+/** The work of one node for the whole public suite and the short steps: counted in a local run, and rounded up. */
 const restOfNode = { requests: 6_000, rows: 9_000 };
 
 /** The time of all steps except the steady load, ms. */

@@ -35,9 +35,9 @@ export interface Stage {
   readonly title: string;
   /** Starts the Worker, and returns its address. */
   open(worker: TrialWorker, signal: AbortSignal): Promise<string>;
-  /** What the platform has counted for the nodes so far, which have served at least `requests`. */
+  /** What the platform has counted for the nodes so far. The nodes are known to have served at least `requests`. */
   billed(requests: number, signal: AbortSignal): Promise<Work>;
-  /** Removes all that `open` made, also if that failed. Throws if something may be left. */
+  /** Removes all that `open` made, even if `open` failed. Throws if something may be left. */
   close(): Promise<void>;
 }
 
@@ -109,7 +109,7 @@ interface RunOptions {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
-  /** Keeps the terminal's Ctrl-C from the tool. */
+  /** The terminal's Ctrl-C does not reach the tool. */
   readonly detached?: boolean;
 }
 

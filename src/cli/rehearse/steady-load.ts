@@ -76,7 +76,7 @@ export function steadyWork({ time, regions }: Plan, roundTripMs: number): Work {
   return { requests: requests * seconds, rows: rows * seconds, activeS: activeS * seconds };
 }
 
-/** What the platform counted, beside the model. */
+/** Compares what the platform counted with the model. */
 export function billFindings(billed: Work, model: Work): readonly Finding[] {
   const both = (part: keyof Work): string =>
     `${rounded(billed[part])}; the model says ${rounded(model[part])}`;

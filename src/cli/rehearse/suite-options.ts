@@ -2,8 +2,8 @@
 const longPollTimeoutMs = 25_000;
 
 /**
- * The options of the public suite, in the process that runs it, for the server at `CONFORMANCE_URL`. The suite knows no tokens.
- * So from now on `fetch` adds `CONFORMANCE_TOKEN` to the requests to that server.
+ * Returns the public suite's options for the server at `CONFORMANCE_URL`. Call it in the process that runs the suite. The suite
+ * sends no tokens. So from now on `fetch` adds `CONFORMANCE_TOKEN` to the requests to that server.
  */
 export function prepareSuite() {
   const { CONFORMANCE_URL: baseUrl = "", CONFORMANCE_TOKEN: token } = process.env;

@@ -12,12 +12,12 @@ const samples = 9;
 const pollMs = 250;
 /** An object leaves memory about 10 s after its last event. This is twice that, ms. */
 const hibernatedMs = 20_000;
-/** A cluster that is still awake after this time without a request would be billed without end, ms. */
+/** How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all the time. */
 const sleepPatienceMs = 60_000;
 const resetsMax = 5;
-/** The appends of each writer at each level of load. It is a number and not a time, so that the price is known before. */
+/** The appends of each writer at each level of load. A count is used, not a duration, so that the price is known in advance. */
 const appendsOfWriter = 10;
-/** The leader counts as full if twice the writers raise the rate by less than this factor. */
+/** The leader counts as full if doubling the writers raises the rate by less than this factor. */
 const growthMin = 1.2;
 
 const actNames: Readonly<Record<Act, string>> = {
@@ -59,8 +59,8 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
 }
 
 /**
- * Waits until the cluster is asleep, and measures a wake. A probe wakes it, so that the time includes no new connection from
- * here.
+ * Waits until the cluster is asleep, and measures a wake. A probe wakes the cluster, so that the time does not include a new
+ * connection from this machine.
  */
 export async function wake(trial: Trial): Promise<readonly Finding[]> {
   const what = "wake from sleep";
@@ -77,7 +77,7 @@ export async function wake(trial: Trial): Promise<readonly Finding[]> {
   return [checked(what, true, `append from ${region} ${rounded(tookMs)} ms, after ${span(sleptMs)} asleep`)];
 }
 
-/** Resets the leader's object under a writer, which must lose nothing. */
+/** Resets the leader's object while a writer appends. No record may be lost. */
 export async function failover(trial: Trial): Promise<readonly Finding[]> {
   const what = "new leader after a reset";
   const { signal } = trial;
@@ -87,7 +87,7 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const data = String(acknowledged.length);
     acknowledged.push({ seq: (await log.append({ data }, { signal })).start, data });
   };
-  // A leader that is reset in its sleep keeps its term. Appends keep it awake, unless the way to it is very slow.
+  // A leader that is reset in its sleep keeps its term. Appends keep it awake, unless the connection is very slow.
   for (let resets = 0; resets < resetsMax; resets += 1) {
     const old = await leaderOf(trial);
     await append();
@@ -134,7 +134,7 @@ interface Level extends Pick<Measured, "perSecond" | "medianMs"> {
   readonly writers: number;
 }
 
-/** The best level, and whether that is the limit. */
+/** Describes the level with the highest rate, and says whether more writers could raise the rate. */
 export function throughputText(levels: readonly Level[]): string {
   const best = levels.reduce((a, b) => (b.perSecond > a.perSecond ? b : a));
   const isFull = levels.slice(0, -1).some(({ perSecond }) => perSecond * growthMin > best.perSecond);

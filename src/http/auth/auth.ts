@@ -49,7 +49,7 @@ export function assertAllowed(grant: Grant, action: Action, cluster: string, log
     throw new Problem("forbidden", limitOf(grant, action, cluster, log));
 }
 
-/** A fork shows its source's records, so its maker must be allowed to read them too. Throws the problem `forbidden`. */
+/** A fork shows its source's records, so its creator must be allowed to read the source. Throws the problem `forbidden`. */
 export function assertMayFork(c: Context<AppEnv>, grant: Grant, source: string): void {
   assertAllowed(grant, "read", clusterNameIn(c), source);
 }
@@ -105,7 +105,7 @@ function grantBySite(permissions: Permissions | null): Grant {
   return { actions, prefix, cluster, expiresAt, limits: { appendsPerSecond, bytes, logs, subscriptions } };
 }
 
-/** Without configured tokens only a local cluster serves requests. Throws `misconfigured`. */
+/** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */
 export function assertConfigured(env: Env): void {
   if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
   const how =
@@ -135,7 +135,7 @@ async function grantOf(token: string, settings: TokenSettings): Promise<Grant> {
 
 /** A token in a URL must expire soon, because others may find the URL later. */
 function assertShortLived({ expiresAt }: Grant): void {
-  // Allows for the clock of the issuer: a token is accepted for a while after it expires.
+  // The tolerance counts twice: the issuer's clock may be ahead, and `expiresAt` includes the tolerance already.
   const validMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
   if (expiresAt !== null && expiresAt <= Date.now() + validMs) return;
   const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, because URLs get stored.`;

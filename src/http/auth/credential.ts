@@ -18,7 +18,7 @@ export const QUERY_TOKEN_S = 3_600;
 /** The start of a sub-protocol that carries a token. The token follows in base64url (RFC 4648 §5) without padding. */
 const tokenProtocol = "timberline.bearer.";
 
-/** The token in the header `Authorization`; null if there is none. Throws `invalid-request` if one is in the query. */
+/** The token in the header `Authorization`; null if there is none. Throws `invalid-request` if the query has a token. */
 export function credentialInHeader(c: Context<AppEnv>): Credential | null {
   return onlyOne(c, headerTokens(c), []);
 }
@@ -81,7 +81,7 @@ export const hideQueryToken: MiddlewareHandler<AppEnv> = (c, next) =>
 
 async function hidden(c: Context<AppEnv>, next: Next): Promise<void> {
   await next();
-  // A socket's answer must stay as it is.
+  // The answer that opens a WebSocket must not be changed.
   if (c.res.status === 101) return;
   c.header("Cache-Control", "no-store");
   c.header("Referrer-Policy", "no-referrer");

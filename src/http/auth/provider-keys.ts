@@ -7,7 +7,7 @@ import { Problem } from "../problem.ts";
 export const keyTimes = {
   /** How long a set of keys may take to arrive. */
   fetchMs: 3_000,
-  /** Older keys are fetched again. */
+  /** Keys older than this are fetched again. */
   freshMs: 600_000,
   /** The pause between two attempts to get newer keys. */
   againMs: 30_000,
@@ -38,11 +38,11 @@ interface Attempt {
 
 /**
  * The keys of an identity provider, as this isolate knows them. An unknown key causes a new fetch, at a bounded rate. If the
- * fetch fails, the known keys stay. A request never awaits the fetch of another request, because the platform ends a
- * request's work with that request. It polls instead.
+ * fetch fails, the known keys stay. A request never awaits the fetch of another request, because the platform ends a request's
+ * work with that request. A waiting request polls instead.
  *
- * `createRemoteJWKSet` of `jose` is not enough. It refuses all tokens once its keys are old and the provider is down, and it
- * then fetches for every request. In a Worker, concurrent requests each fetch. And it reads an answer of any size.
+ * `createRemoteJWKSet` of `jose` is not enough. It refuses all tokens once its keys are old and the provider is down, and it then
+ * fetches for every request. In a Worker, concurrent requests each fetch. And it reads an answer of any size.
  */
 export class ProviderKeys {
   readonly #url: string;
@@ -81,7 +81,7 @@ export class ProviderKeys {
     while (this.#isUnderWay()) await this.#around.sleep(keyTimes.lookMs);
   }
 
-  /** Fetches the keys if it is time to. A failure leaves the known keys. */
+  /** Fetches the keys if a fetch is due. If it fails, the known keys stay. */
   async #renew(): Promise<void> {
     if (!this.#isDue()) return;
     const attempt = { since: this.#around.now(), hasEnded: false };
@@ -103,7 +103,7 @@ export class ProviderKeys {
     return !this.#last.hasEnded && this.#around.now() < this.#last.since + keyTimes.fetchMs;
   }
 
-  /** An attempt that never ends belonged to a request that is gone, and does not count. */
+  /** An attempt that has not ended within `fetchMs` is ignored: its request is gone. */
   #isDue(): boolean {
     const { since, hasEnded } = this.#last;
     if (!hasEnded) return !this.#isUnderWay();

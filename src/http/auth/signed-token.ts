@@ -113,7 +113,7 @@ function isSet(value: string | undefined): value is string {
   return value !== undefined && value !== "";
 }
 
-/** The address of the keys must be safe: an attacker who can change them in transit could make any token. */
+/** The address of the keys must be safe: an attacker who can change the keys in transit could make any token. */
 function checkedUrl(text: string, isOnOwnMachine: boolean): string {
   const url = URL.parse(text);
   const isSafe =

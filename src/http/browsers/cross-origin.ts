@@ -7,7 +7,7 @@ import { type Origins, originsOf } from "./origins.ts";
 /** How long a preflight's answer may be kept, s. */
 const MAX_AGE_S = 86_400;
 
-/** The headers that pages of other origins may send to a face, and read from its answers. */
+/** The headers that pages of other origins may send to one of the two APIs, and read from its answers. */
 export interface OpenFace {
   readonly allowHeaders: readonly string[];
   readonly exposeHeaders: readonly string[];
@@ -15,7 +15,7 @@ export interface OpenFace {
   readonly originsByDefault: Origins | null;
 }
 
-/** Request headers of both faces that need a preflight. */
+/** The request headers that need a preflight, in both APIs. */
 export const requestHeaders: readonly string[] = [
   "Authorization",
   "Cache-Control",
@@ -29,7 +29,7 @@ export const requestHeaders: readonly string[] = [
   "Tracestate",
 ];
 
-/** Headers of problems, in both faces. */
+/** Headers of problems, in both APIs. */
 export const problemHeaders: readonly string[] = ["Allow", "Retry-After", "WWW-Authenticate"];
 
 export const nativeFace: OpenFace = {
@@ -68,7 +68,7 @@ export function crossOrigin(app: Hono<AppEnv>, face: OpenFace): MiddlewareHandle
   };
   return (c, next) => {
     const origins = originsOf(c.env) ?? face.originsByDefault;
-    // A browser does not check this for a WebSocket, and a socket's answer must stay as it is.
+    // Browsers do not apply CORS to WebSockets, and the answer that opens a WebSocket must not be changed.
     if (origins === null || c.req.header("Upgrade") !== undefined) return next();
     return shared(c, next, origins);
   };
@@ -82,7 +82,7 @@ export const allMethods: readonly string[] = withHead(methods);
 /** The methods of the routes of a path; none if it has no route. */
 export function methodsAt(app: Hono<AppEnv>, path: string): readonly string[] {
   const matches = methods.flatMap((method) => app.router.match(method, path)[0].map(([[, route]]) => route));
-  // A handler for all methods is middleware, or refuses.
+  // A handler for all methods does not count: it is middleware, or only refuses requests.
   const routes = matches.filter(({ method }) => methods.includes(method));
   // The route of streams matches reserved paths too, so the longest pattern wins.
   const depth = Math.max(...routes.map(depthOf));

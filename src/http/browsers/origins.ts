@@ -47,11 +47,10 @@ export function isLoopback(text: string): boolean {
 }
 
 /**
- * Keeps web pages from elsewhere out of a cluster that needs no token. Any page that a developer visits could use it,
- * because a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of
- * `CORS_ORIGINS` are admitted, and so are clients that are not browsers. The host name is checked too: a page can make
- * its own name lead here (DNS rebinding), and then has the same origin. A preflight changes nothing, and passes. Throws
- * the problem `origin-refused`.
+ * Protects a cluster that needs no token from foreign web pages. Any page that a developer visits could use the cluster, because
+ * a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of `CORS_ORIGINS` are admitted,
+ * and so are clients that are not browsers. The host name is checked too: a page can point its own host name at this machine (DNS
+ * rebinding), and then has the same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
  */
 export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => {
   if (!isOpen(c.env)) return next();
@@ -59,7 +58,7 @@ export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => 
   const { method, url } = c.req;
   const page = c.req.header("Origin");
   if (method !== "OPTIONS") {
-    // No other name can be allowed: if the project has a custom domain, wrangler gives that name to every request.
+    // Other host names can't be allowed one by one: if the project has a custom domain, wrangler puts it into every request.
     if (!isLoopback(url) && allowed !== "*")
       throw refused(`does not serve ${new URL(url).host}. To use that name,`);
     if (page !== undefined && !isLoopback(page) && !includesOrigin(allowed, page))
@@ -78,8 +77,8 @@ function refused(what: string): Problem {
 }
 
 /**
- * A request as the site's own `authorize` may see it. A page of another origin can't read answers that a cookie would give it,
- * but it could write with one, or open a socket.
+ * The request for the site's own `authorize`: without cookies if it comes from another origin. A page of another origin can't
+ * read the answers, but it could use the cookie to write, or to open a socket.
  */
 export function withoutForeignCookie(request: Request): Request {
   const { url, method } = request;
@@ -91,10 +90,10 @@ export function withoutForeignCookie(request: Request): Request {
 }
 
 /**
- * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of
- * any page, so pages of other origins are refused, unless they are in `CORS_ORIGINS`. Only `authorize` knows who may see an
- * answer, so a cache may keep it only for one caller, and must revalidate it each time. Other sites can't show or run the
- * contents of a log. Throws the problem `origin-refused`.
+ * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of any
+ * page, so pages of other origins are refused, unless they are in `CORS_ORIGINS`. Only `authorize` knows who may see an answer,
+ * so a cache may keep an answer only for one caller, and must revalidate it each time. Other sites can't show or run the contents
+ * of a log. Throws the problem `origin-refused`.
  */
 export const guardSiteLogin: MiddlewareHandler<AppEnv> = (c, next) =>
   c.env.mount?.authorize === undefined ? next() : guarded(c, next);
@@ -107,7 +106,7 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
     throw new Problem("origin-refused", detail);
   }
   await next();
-  // A socket's answer must stay as it is.
+  // The answer that opens a WebSocket must not be changed.
   if (c.res.status === 101) return;
   const kept = c.res.headers.get("Cache-Control") ?? "no-store";
   c.header("Cache-Control", kept === "no-store" ? kept : "private, no-cache");
@@ -115,7 +114,7 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
   keepApart(c);
 }
 
-/** Puts an answer into a sandbox. A log may hold a web page, which must not use the API where a browser needs no token. */
+/** Puts an answer into a sandbox. A log may hold a web page, and that page must not be able to use the API without a token. */
 function keepApart(c: Context): void {
   const { status, headers } = c.res;
   if (status !== 101 && !headers.has("Content-Security-Policy"))

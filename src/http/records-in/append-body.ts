@@ -187,8 +187,8 @@ function hinted({ kind, message, options }: Problem, hint: string): Problem {
 const lengthBytes = 4;
 
 /**
- * The batch in a framed body. Each record follows its length, which has 4 bytes, big-endian. A record is a text if it is
- * UTF-8. Changes `body`. Throws `invalid-body` and `too-large`.
+ * The batch in a framed body. Before each record comes its length: 4 bytes, big-endian. A record is a text if it is UTF-8.
+ * Changes `body`. Throws `invalid-body` and `too-large`.
  */
 function framedBatch(body: Uint8Array): SentBatch {
   const sizes = takeSizes(body);
@@ -206,7 +206,7 @@ function framedBatch(body: Uint8Array): SentBatch {
   return { ...batch.finish(), contentType: null };
 }
 
-/** The lengths of the records. Leaves zeros in their place, so that one look at the body shows if all records are UTF-8. */
+/** The lengths of the records. Overwrites them with zeros, so that one check of the body shows whether all records are UTF-8. */
 function takeSizes(body: Uint8Array): readonly number[] {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   const sizes: number[] = [];

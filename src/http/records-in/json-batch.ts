@@ -22,8 +22,8 @@ import {
 import { mediaTypes } from "../media-type.ts";
 
 /**
- * The fast path of appends copies records from JSON in valid UTF-8 into a batch without parsing them. It knows only the common
- * forms, and returns null for wrong or unusual JSON. Then the schema reads the records, and says what is wrong.
+ * The fast path of appends: it copies records from JSON (valid UTF-8) into a batch, without parsing them. It knows only the
+ * common forms, and returns null for wrong or unusual JSON. After a null, the schema reads the records, and says what is wrong.
  */
 
 /** A batch, and the media type of all its records: a log of JSON accepts only JSON values. */
@@ -40,7 +40,7 @@ const names = {
 };
 
 /**
- * Takes the member `records` out of an object. `rest` is the object's text with `[]` in their place, and is not checked.
+ * Takes the member `records` out of an object. `rest` is the object's text with `[]` in place of the records; it is not checked.
  * `onParsed` gets the number of values that still had to be parsed: headers, and texts with escapes.
  */
 export function liftRecords(
@@ -58,7 +58,7 @@ export function liftRecords(
   return mayRepeat(rest) ? null : { batch, rest };
 }
 
-/** Whether `records` may be there twice, also with an escape in its name. */
+/** Whether the object may have a second member `records`, whose name might be written with an escape. */
 function mayRepeat(rest: string): boolean {
   return rest.includes("\\") || rest.indexOf('"records"') !== rest.lastIndexOf('"records"');
 }
@@ -185,7 +185,7 @@ class RecordTaker {
     const headers: unknown = JSON.parse(textOf(this.#bytes, start, end));
     if (!isHeaders(headers)) return none;
     this.#headers = Object.entries(headers);
-    // A name that is there twice would lose a value.
+    // If a name occurs twice, parsing drops one of its values.
     return this.#headers.length === count ? end : none;
   }
 }

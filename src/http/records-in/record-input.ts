@@ -74,7 +74,7 @@ export function lineSource(line: string, at: number): Source {
   return record.member("json");
 }
 
-/** The sources of the records in `{"records":[…]}`, which its schema has accepted. Throws the problem `invalid-body`. */
+/** The sources of the records in `{"records":[…]}`. The schema must have accepted `text`. Throws the problem `invalid-body`. */
 export function batchSources(text: string): readonly Source[] {
   const bytes = utf8.encode(text);
   const sources: Source[] = [];
@@ -91,7 +91,7 @@ export function batchSources(text: string): readonly Source[] {
     lists += 1;
     return lists === 1 && bytes[at] === openArray ? partsEnd(bytes, at, closeArray, recordEnd) : none;
   });
-  // The schema has seen the last value of each name. So only an earlier value can stop the scanner.
+  // The schema has checked the last value of each name. So the scanner can only fail here if a name occurs twice.
   if (end === none) throw new Problem("invalid-body", 'The body has "records", or another name, twice.');
   return sources;
 }

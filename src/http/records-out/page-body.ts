@@ -54,12 +54,12 @@ interface PlacedRecord {
   readonly record: LogRecord;
 }
 
-/** The part of a page that its records need. */
+/** The fields of a page that are needed to read its records. */
 type PageRecords = Pick<Page, "batches" | "from" | "next">;
 
 /**
- * Goes through the records of a page: `batch` is at the record while `use` runs. The batches may also hold records outside
- * the page, and in a fork more records than their `count`.
+ * Goes through the records of a page: `batch` is at the record while `use` runs. The batches may also hold records outside the
+ * page. In a fork, a batch may hold more records than its `count`.
  */
 export function eachRecord(
   { batches, from, next }: PageRecords,

@@ -5,7 +5,7 @@ import { mediaTypes, type PageFormat } from "../media-type.ts";
 import { paidBody, paidPages, payers } from "../payer.ts";
 import { type ManyFormat, pageBytes, recordsOf } from "./page-body.ts";
 
-/** A page as a response in one of its formats. `index` is the committed index as of which it is true. Throws as `paidBody`. */
+/** A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as `paidBody`. */
 export function pageResponse(request: Request, asked: AskedPage, page: Page, index: number): Response {
   const headers = headersOf(asked, page, index);
   if (asked.format === "raw") return rawRecord(request, page, headers);
@@ -57,7 +57,7 @@ interface AskedMany extends AskedPage {
   readonly format: ManyFormat;
 }
 
-/** A page that spans all records of a long read. It has only the batches of `first`. */
+/** A page that spans all records of a long read. Its `batches` are only those of `first`. */
 export function wholePage({ limit, until }: AskedPage, first: Page): Page {
   const end = Math.min(until ?? first.tail, first.tail);
   const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
@@ -65,9 +65,9 @@ export function wholePage({ limit, until }: AskedPage, first: Page): Page {
 }
 
 /**
- * The records of `whole`, in one response. `follow` gives the page that begins at a sequence number. It is called when the reader
- * has taken the page before, so that a slow reader costs no memory. If a page can't be read, the response breaks off.
- * Throws as `paidPages`.
+ * The records of `whole`, in one response. `follow` gives the page that begins at a sequence number. `follow` is called only
+ * after the reader has taken the previous page, so that a slow reader costs no memory. If a page can't be read, the response
+ * breaks off. Throws as `paidPages`.
  */
 export async function longResponse(
   request: Request,
@@ -109,7 +109,7 @@ export interface AskedPage {
   readonly format: PageFormat;
 }
 
-/** Whether a page never changes: it begins at a sequence number and ends, full, before the tail. */
+/** Whether a page never changes: it begins at a sequence number, and ends before the tail. */
 function isSettled({ from }: AskedPage, { next, tail }: Page): boolean {
   return from.at === "seq" && next < tail;
 }
@@ -137,8 +137,8 @@ export function isOf(tag: string, asked: AskedPage, log: LogId): boolean {
 }
 
 /**
- * A tag names the life of the log, because another life has other records, and the whole question. It is weak for JSON, which
- * also has the log's current tail (RFC 9110 §8.8.1). In the other formats every byte is the same.
+ * A tag contains all parameters of `asked`, and the life of the log, because another life has other records. The tag is weak for
+ * JSON, whose body also has the log's current tail (RFC 9110 §8.8.1). In the other formats no byte of the body ever changes.
  */
 function tagOf(asked: AskedPage, log: LogId): string {
   const tag = `"${log}.${question(asked)}"`;
@@ -151,8 +151,8 @@ function question({ from, limit, max_bytes, until, format }: AskedPage): string 
 }
 
 /**
- * A body that is made at most `ahead` chunks before its reader takes them, so that a slow reader costs little memory. If
- * `chunks` throws, the body breaks off.
+ * A body that stays at most `ahead` chunks ahead of its reader, so that a slow reader costs little memory. If `chunks` throws,
+ * the body breaks off.
  */
 export function streamOf(
   chunks: AsyncGenerator<Uint8Array, void, undefined>,
@@ -173,12 +173,12 @@ export function streamOf(
   );
 }
 
-/** The tags in `If-None-Match` (RFC 9110 §13.1.2), without the mark of weak ones, because the comparison is weak. */
+/** The tags in `If-None-Match` (RFC 9110 §13.1.2), without the prefix `W/`, because the comparison is weak. */
 export function entityTags(header: string): readonly string[] {
   return header.split(",").map(bareTag);
 }
 
-/** A tag without the mark of weak ones. */
+/** A tag without the prefix `W/`, which marks a weak tag. */
 function bareTag(tag: string): string {
   return tag.trim().replace(/^W\//, "");
 }

@@ -20,7 +20,7 @@ import { Looks, type Notes } from "../chores/notes.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 import type { Host, ObjectStore } from "../host.ts";
 
-/** How many parts a volume may have beyond its size. Entries hold more than their records. */
+/** By how many parts a volume may exceed `volumeBytes`. Entries are larger than their records. */
 const sparePartsMax = 8;
 
 /** When records are archived, and in which sizes. */
@@ -68,8 +68,8 @@ interface Draft extends Due {
 }
 
 /**
- * Lets the leader move old records to the archive: one volume at a time, beside all other work. A volume counts only once its
- * bytes were read back, and its entry is committed. No request waits for it.
+ * Lets the leader move old records to the archive: one volume at a time, while all other work continues. A volume counts only
+ * once its bytes were read back, and its entry is committed. No request waits for it.
  */
 export class Archiver {
   readonly #parts: ArchiveParts;
@@ -83,7 +83,7 @@ export class Archiver {
   #lookAt = 0;
   /** The last log name that was checked. Null: all were. */
   #after: string | null;
-  /** The entry of the last volume. The archiver waits for its commit, or it would make that volume again. */
+  /** The entry of the last volume. The archiver waits for its commit. Otherwise it would make that volume again. */
   #lastEntry = toIndex(0);
 
   constructor(parts: ArchiveParts, options: ArchiveOptions, notes: Notes) {
@@ -114,7 +114,7 @@ export class Archiver {
     this.#gather({ ...span, term, upTo, parts: [], pieces: [] });
   }
 
-  /** The next batches to archive. Logs with many of them take turns. */
+  /** The next batches to archive. Logs with many such batches take turns. */
   #next(upTo: Index): Due | null {
     const view = this.#parts.storage.view(upTo);
     if (this.#parts.now() >= this.#lookAt) this.#look(view, upTo);
@@ -147,7 +147,7 @@ export class Archiver {
     return span && { ...span, slot: slotOfLife(life) };
   }
 
-  /** Adds one part after the other, so that no request waits for all of them. */
+  /** Adds one part at a time, so that no request has to wait until the whole volume is read. */
   #gather(draft: Draft): void {
     const { log, from, until, upTo, parts, pieces } = draft;
     const next = parts.at(-1)?.until ?? toSeq(from);
@@ -198,7 +198,7 @@ export class Archiver {
     });
   }
 
-  /** Only the leader of the term in the volume's name may propose its entry: others consider the object an orphan. */
+  /** A volume's name has a term. Only that term's leader may propose the entry: other leaders treat the object as an orphan. */
   #commit(log: LogId, volume: Volume): void {
     const { raft, storage, propose } = this.#parts;
     const { role, currentTerm, lastIndex } = raft.state;

@@ -9,7 +9,7 @@ interface BucketParts {
   readonly after: After;
   /** Runs an input from outside. If it throws, the object is dropped. */
   guard(run: () => void): void;
-  /** Counts the time until the work is done. */
+  /** Counts the object as active until the work is done. */
   until<T>(work: Promise<T>): Promise<T>;
 }
 

@@ -19,8 +19,8 @@ export interface PartsReader {
   /** False: the reader has left. Nothing is fetched for it, and `done` may not be called. */
   isWaiting(): boolean;
   /**
-   * Called once all parts are in the cache together, or can't be read now. `hasPaid`: they were fetched for this reader. The
-   * reader must then not wait for its tenant's turn, because the parts might be gone each time.
+   * Called when all parts are in the cache together, or when one can't be read now. `hasPaid`: parts were fetched for this
+   * reader. It must then not wait for its tenant's turn: during each wait, the parts might leave the cache again.
    */
   done(isThere: boolean, hasPaid: boolean): void;
 }
@@ -36,7 +36,7 @@ const bytesMax = 16_777_216;
 /** The most fetches at a time. Each holds the parts of one page. */
 const fetchesMax = 4;
 
-/** The parts of volumes that were read last, for all readers of a node. */
+/** The most recently read parts of volumes. All readers of a node share them. */
 export class PartCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
   readonly #pace: Pace | null;
@@ -72,7 +72,10 @@ export class PartCache {
     this.#goOn();
   }
 
-  /** Starts waiting fetches. A fetch whose parts are cached ends at once. Thousands can do so, so this must not recurse. */
+  /**
+   * Starts waiting fetches. This must not recurse: a fetch whose parts are cached ends at once, and there can be thousands of
+   * such fetches.
+   */
   #goOn(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;

@@ -29,8 +29,8 @@ export class PartsMissing extends Error {
 const volumesMax = 16;
 
 /**
- * Reads batches as of one committed entry, from rows or from cached parts of volumes. Throws `PartsMissing` if a part is not
- * cached, and `StorageError`.
+ * Reads batches as of one committed entry, from rows or from cached parts of volumes. Throws `StorageError`, or `PartsMissing` if
+ * a part is not cached.
  */
 export class Reading {
   readonly #storage: Storage;
@@ -45,7 +45,7 @@ export class Reading {
     this.view = storage.view(upTo);
   }
 
-  /** As `Storage.batches`. `archived`: records of the log before this one are in volumes. */
+  /** As `Storage.batches`. The log's records before the sequence number `archived` are in volumes. */
   batches(range: Omit<BatchRange, "upTo">, archived: number): readonly StoredBatch[] {
     if (range.from >= archived) return this.#storage.batches({ ...range, upTo: this.#upTo });
     return this.entries(range, archived).map(toStoredBatch);
@@ -84,7 +84,7 @@ export class Reading {
     throw lost(span.log, found);
   }
 
-  /** The archived batches from `range.from` on that begin before `until`. */
+  /** The archived batches, starting at `range.from`. The last one begins before `until`. */
   *#archived(range: Omit<BatchRange, "upTo">, until: number): Iterable<Entry> {
     const { log, from } = range;
     const parts = partsFrom(this.view, log, from);
@@ -111,7 +111,7 @@ function endOf(entry: Entry): number {
   return start + count;
 }
 
-/** The entries from the batch that holds record `from` on. */
+/** The entries, starting with the batch that holds record `from`. */
 function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] {
   let low = 0;
   let high = entries.length;
@@ -123,7 +123,7 @@ function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] 
   return entries.slice(low);
 }
 
-/** The parts of a log's volumes, from the one with record `from` on. */
+/** The parts of a log's volumes, starting with the part that holds record `from`. */
 function* partsFrom(view: LogView, log: LogId, from: number): Generator<PlacedPart, void> {
   let next = from;
   for (let volumes = view.volumes(log, next, volumesMax); volumes.length > 0; ) {

@@ -7,17 +7,17 @@ import type { Notes } from "../chores/notes.ts";
 import type { ArchiveOptions, ArchiveParts } from "./archiver.ts";
 
 /**
- * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. A patrol
- * also scans for orphans, which a crashed leader can leave.
+ * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. A patrol also
+ * scans for orphans, which a crashed leader can leave.
  *
- * * Only committed entries decide, so a removal may happen late, twice, or at a deposed leader. All members must have stored
- * these entries. Then a member that continues alone after a forced recovery knows the same trims and deletions, and asks for
- * no removed object.
+ * Only committed entries decide what is removed. So it does no harm if a removal happens late, twice, or at a deposed leader. All
+ * members must also have stored these entries. Then a member that continues alone after a forced recovery knows the same trims
+ * and deletions, and asks for no removed object.
  */
 export class Reclaimer {
   readonly #parts: ArchiveParts;
   readonly #options: Pick<ArchiveOptions, "retryMs" | "patrolMs">;
-  /** Object names after which obsolete objects may follow. */
+  /** The object names at which scans will begin, because obsolete objects may follow them. */
   readonly #places = new Set<string>();
   /** Entries up to here were checked for trims and deletions. Null: this node was not the leader. */
   #seen: Index | null;
@@ -38,7 +38,7 @@ export class Reclaimer {
     this.#patrolAt = parts.now() + parts.host.random() * options.patrolMs;
   }
 
-  /** The notes of a leader that falls asleep. A deletion while a member is absent is noticed only when that member is back. */
+  /** The notes of a leader that falls asleep. If a member is absent, a deletion is noticed only when that member is back. */
   sleep(): Notes {
     return { reclaimer: this.#seen };
   }

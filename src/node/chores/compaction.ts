@@ -16,7 +16,7 @@ export class Compaction {
   readonly #storage: Storage;
   readonly #options: NodeOptions;
   readonly #tail: Tail;
-  /** The mark up to which no dead rows are left. */
+  /** The index up to which no dead rows are left. */
   #cleanTo = toIndex(0);
   /** The last entry that made rows dead, as of the last check. */
   #freeing = toIndex(0);
@@ -35,8 +35,8 @@ export class Compaction {
   }
 
   /**
-   * Checks for dead records, now and then or `atOnce`. `now` is on the clock of consensus. `isShort`: room is worth more than
-   * a tail.
+   * Checks for dead records, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
+   * is almost full, so no tail is kept for slow followers.
    */
   look(now: number, atOnce: boolean, isShort: boolean): void {
     const { snapshot, lastIndex, sleepMark } = this.#raft.state;
@@ -47,12 +47,12 @@ export class Compaction {
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
   }
 
-  /** Whether the end of the log made records dead. They can be removed only once there is another entry. */
+  /** Whether the last entry of the log made records dead. They can be removed only after another entry is appended. */
   get lacksEntry(): boolean {
     return this.#freeing === this.#raft.state.lastIndex;
   }
 
-  /** Lets consensus compact the entries before the tail. Call its `ready` afterwards. This acts rarely, so it costs little. */
+  /** Lets consensus compact the entries before the tail. Call `Raft.ready` afterwards. Most calls do nothing, and cost little. */
   advance(): void {
     const { snapshot, commitIndex } = this.#raft.state;
     const index = this.#tailStart(commitIndex);
@@ -62,9 +62,9 @@ export class Compaction {
   }
 
   /**
-   * How far to compact if all up to `commitIndex` is committed: up to the last entry that made records dead, or once the tail
-   * has grown to twice its size in entries or in bytes. One committed entry always stays, however large, because a restarted
-   * node learns from it what is committed.
+   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made records dead. Also, a tail
+   * that has grown to twice its limit, in entries or in bytes, is cut back to the limit. One committed entry always stays,
+   * however large, because a restarted node learns from it what is committed.
    */
   #tailStart(commitIndex: Index): Index {
     const { snapshot } = this.#raft.state;
@@ -75,7 +75,7 @@ export class Compaction {
     return toIndex(Math.min(commitIndex - 1, Math.max(byEntries, byBytes, this.#freeing)));
   }
 
-  /** Whether nothing is left to compact or to remove once the whole log is committed, so that the node may sleep. */
+  /** Whether the node may sleep: even with the whole log committed, nothing would be left to compact or to remove. */
   get isDone(): boolean {
     const { snapshot, lastIndex } = this.#raft.state;
     return this.isClean && this.#tailStart(lastIndex) <= snapshot.index;
@@ -90,8 +90,8 @@ export class Compaction {
   }
 
   /**
-   * Whether no dead rows are left up to the mark. Half of a snapshot can't tell which rows are dead: the other half may have rows
-   * that keep others alive, as a fork does with its source.
+   * Whether no dead rows are left up to the snapshot mark. A node with an incomplete snapshot can't tell which rows are dead: the
+   * missing rows may keep other rows alive, as a fork keeps the rows of its source.
    */
   get isClean(): boolean {
     const { index, readableIndex } = this.#raft.state.snapshot;
@@ -99,7 +99,7 @@ export class Compaction {
   }
 }
 
-/** The number of parts in which the tail is measured. It is cut between two of them. */
+/** The number of parts in which the tail is measured. The tail is cut only between two parts. */
 const parts = 8;
 
 /**
@@ -141,7 +141,7 @@ export class Tail {
     return this.#marks[at]?.index ?? toIndex(0);
   }
 
-  /** Entries up to `index` are compacted. */
+  /** Forgets the entries up to `index`, which were compacted. */
   forget(index: Index): void {
     this.#marks = this.#marks.filter((mark) => mark.index > index);
   }

@@ -7,13 +7,13 @@ import type { Storage } from "../../storage/contract.ts";
 export interface Count extends Record<keyof Usage, number> {
   /** The last name that was counted. Null: all are counted. */
   upTo: string | null;
-  /** The first entry since the count began that may have freed something. From there on the true usage may be lower. */
+  /** The first entry that may have freed something after the count began. From that entry on, the true usage may be lower. */
   freedAt: number;
 }
 
 /**
- * What a leader knows as it falls asleep, and could only learn again by reading many rows. The notes are stored with the mark of
- * its sleep, so they cost no write, and they hold exactly as long as that mark does. A node can do without any of them.
+ * What a leader knows as it falls asleep, and could only learn again by reading many rows. The notes are stored with its sleep
+ * mark, so they cost no write, and they are valid exactly as long as that mark is. Every note is optional.
  */
 export interface Notes {
   /** The last entry that the sweeper has checked, and the end of its pass. */
@@ -42,21 +42,22 @@ export function parseNotes(text = "{}"): Notes {
   }
 }
 
-/** How many logs have their turn in one look. */
+/** How many logs are checked in turn in one look. */
 const turnsMax = 100;
-/** How many logs have their turn in the first look after a sleep. */
+/** How many logs are checked in turn in the first look after a sleep. */
 const turnsAfterSleep = 8;
 
 interface Look {
-  /** Logs that are looked at out of turn. */
+  /** Logs that are checked out of turn, because they have changed. */
   readonly changed: readonly Life[];
-  /** How many logs have their turn. */
+  /** How many logs are checked in turn. */
   readonly turns: number;
 }
 
 /**
- * Sizes the looks of a leader that goes through all logs in turn. Rows read are billed, and most wakes are for one request.
- * So the first look after a sleep takes only the logs that have changed since the last look, and a few others.
+ * A leader goes through all logs in turn, a few in each look. This decides how many logs a look checks. Rows read are billed, and
+ * most wakes are for one request. So the first look after a sleep takes only the logs that have changed since the last look, and
+ * a few others.
  */
 export class Looks {
   readonly #storage: Storage;

@@ -10,26 +10,26 @@ const againMs = 1_000;
 /** After this time without an answer, a notification counts as lost, ms. */
 const lostAfterMs = 10_000;
 
-/** The most names in a notification. Beyond that it says that any log may have changed. */
+/** The most names in a notification. With more names, the notification says that any log may have changed. */
 const namesMax = 1_000;
 
-/** A look that skips more deleted subscriptions than this delays the next look, because no tenant pays for it. */
+/** If a look for subscriptions skips more deleted ones than this, the next look is delayed: no tenant pays for this work. */
 const removedMax = 100;
 const lookPauseMs = 10_000;
 
 /**
- * Tells the deliverer of the cluster's subscriptions which logs have changed, once that is committed. The leader sends one
- * notification at a time, and repeats it until it is heard. A new leader first says that any log may have changed, because
- * its predecessor may have died before it told.
+ * Tells the deliverer of the cluster's subscriptions which logs have changed, once the changes are committed. The leader sends
+ * one notification at a time, and repeats it until it is heard. A new leader first says that any log may have changed, because
+ * its predecessor may have died before it sent a notification.
  *
- * A cluster without subscriptions sends nothing. The leader looks for subscriptions only when it is new, or after a document
- * was written.
+ * A cluster without subscriptions sends nothing. The leader looks for subscriptions only when it is new, or after a document was
+ * written.
  */
 export class Notifier {
   readonly #raft: Raft;
   readonly #host: Host;
   readonly #answered: () => void;
-  /** The last entry that the deliverer has heard of. Null: this node has told it nothing in this term. */
+  /** The last entry that the deliverer has heard of. Null: this node has told the deliverer nothing in this term. */
   #heard: Index | null = null;
   /** The term in which this node leads; 0: it does not lead. */
   #term = 0;
@@ -71,7 +71,7 @@ export class Notifier {
 
   /** A document was appended at `index`: once committed, it may be the first subscription, or remove the last. */
   documented(index: Index, isRemoval: boolean): void {
-    // After a removal that still waits for its look, this may be the only subscription.
+    // If the look after a removal is still to come, this document may be the only subscription.
     if (isRemoval || this.#isWatched !== true || this.#lookIndex !== null) this.#lookIndex = index;
   }
 
@@ -91,7 +91,7 @@ export class Notifier {
     else if (this.#isWatched === false) this.#done(commitIndex);
   }
 
-  /** A new leader learns only with an entry of its own how much of its log is committed. */
+  /** A new leader learns how much of its log is committed only when an entry of its own term is committed. */
   #begin(term: number, lastIndex: Index): void {
     this.#term = term;
     this.#heard = null;
@@ -104,7 +104,7 @@ export class Notifier {
     return this.#againAt !== null && this.#host.now() < this.#againAt;
   }
 
-  /** Before all relevant entries are committed, only a positive result is reliable. */
+  /** Looks for a subscription. Until `#lookIndex` is committed, finding none proves nothing. */
   #lookForWatchers(commitIndex: Index): void {
     if (this.#lookIndex === null || (this.#isWatched === true && this.#host.now() < this.#looksAt)) return;
     const { storage } = this.#host;
@@ -151,7 +151,7 @@ export class Notifier {
     this.#againAt = null;
   }
 
-  /** The logs, without internal ones, that these entries changed; null: too many. */
+  /** The names of the logs that entries in (heard, commitIndex] changed, without internal logs. Null: there are too many. */
   #namesAfter(heard: Index, commitIndex: Index): readonly string[] | null {
     const logs = this.#host.storage.touched(heard, commitIndex);
     if (logs.length > namesMax) return null;

@@ -8,7 +8,7 @@ import { Writers } from "./writers.ts";
 /** The most entries that a successor may lack. A hand-over waits while it catches up. */
 const lagMax = 64;
 
-/** Moves leadership to the writers: to a member near which most appends enter, clearly and steadily. */
+/** Moves leadership to the writers: to the member that is nearest to a clear and lasting majority of the appends. */
 export class Placement {
   readonly #raft: Raft;
   readonly #options: NodeOptions;
@@ -26,7 +26,7 @@ export class Placement {
   }
 
   /**
-   * The leader has accepted an append; `near` is null if it is not known near which member it entered. A removed member
+   * Counts an append that the leader has accepted. `near` is the member nearest to its client; null: not known. A removed member
    * does not count.
    */
   appended(near: NodeId | null, now: number): void {
@@ -38,7 +38,7 @@ export class Placement {
     this.#ofTerm(now).appended(isHere ? id : near, now);
   }
 
-  /** Hands over, if it is time. `wallNow` is ms since the epoch, on the wall clock. */
+  /** Hands leadership over, if it is time. `wallNow` is ms since the epoch, on the wall clock. */
   review(now: number, wallNow: number): void {
     const { role, sleepMark } = this.#raft.state;
     if (role.name !== "leader" || sleepMark !== null) return;
@@ -65,7 +65,7 @@ export class Placement {
     return this.#raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
   }
 
-  /** Whether a peer answers, lacks few entries, and no other hand-over is under way. */
+  /** Whether a peer can take over: it answers, it lacks only a few entries, and no other hand-over is under way. */
   #isReady(to: NodeId, now: number): boolean {
     const { role, lastIndex } = this.#raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;
@@ -74,7 +74,7 @@ export class Placement {
     return now - progress.ackedAt < this.#options.electionTimeoutMs;
   }
 
-  /** A node that leads again starts to count again. */
+  /** The counts of the current term. Each new term counts from zero. */
   #ofTerm(now: number): Writers {
     const { currentTerm } = this.#raft.state;
     if (this.#term !== currentTerm) this.#writers = new Writers(this.#options.writers, now);

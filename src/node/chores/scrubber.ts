@@ -17,7 +17,7 @@ const rowsAfterSleep = 3;
 const everyHeartbeats = 2;
 /** How long another member may take to give its copy of a row, ms. */
 const copyTimeoutMs = 5_000;
-/** The pause before the members are asked again for a copy that none of them gave, ms. */
+/** If no member gave a copy of a row: the pause before they are asked again, ms. */
 const retryMs = 10_000;
 /** The most copies that are asked for at a time. */
 const copiesMax = 8;
@@ -43,13 +43,13 @@ export class Scrubber {
   #hasSlept: boolean;
   /** The last row that was checked. Null: this instance has checked none. */
   #checked: Index | null = null;
-  /** The last row of this pass. Newer rows wait for the next pass, so they don't delay old ones. */
+  /** The last row of this pass. Newer rows wait for the next pass, so they don't delay the check of old rows. */
   #passEnd = toIndex(0);
   /** The damaged rows that are known, and when to ask for copies of them. */
   readonly #damaged = new Map<Index, number>();
   /**
-   * Damaged rows that another member has removed, or whose records it has. No reader needs them, and this node removes them
-   * later.
+   * Damaged rows that another member has removed, or has kept without their records. No reader needs them, and this node removes
+   * them later.
    */
   readonly #needless = new Set<Index>();
   /** How many rows were repaired. */
@@ -125,7 +125,7 @@ export class Scrubber {
     return membersOf(configuration).filter((member) => member !== id);
   }
 
-  /** Asks one member after the other, until one can tell. */
+  /** Asks one member after the other, until one gives an intact copy or has removed the row. */
   #askFor(index: Index, [member, ...others]: readonly NodeId[]): void {
     if (member === undefined) return;
     const { host, enter } = this.#parts;
@@ -156,7 +156,7 @@ function describePlace({ name, end }: RowPlace): string {
   return end === null ? ` It is of the log ${name}.` : ` It has records of the log ${name}, before ${end}.`;
 }
 
-/** Asks for one row, once it is committed there. */
+/** The request for one row. The asked member answers once it knows that the row is committed. */
 function rowAt(index: Index): QueryRequest & { readonly kind: "query" } {
   const query = { kind: "rows", after: toIndex(index - 1), bytesMax: 1, countMax: 1 } as const;
   return { kind: "query", query, consistency: "local", minIndex: index };

@@ -18,8 +18,8 @@ const reserveBytesMax = 268_435_456;
 const reliefBytes = 131_072;
 
 /**
- * Decides at the leader whether the members have room for an entry. Among the members that keep up, the fullest one counts:
- * none may get so full that it can't write the entry that makes room.
+ * Decides at the leader whether the members have room for an entry. Among the members that keep up, the fullest one counts: no
+ * member may get so full that it can't write an entry that frees storage.
  */
 export class StorageLimit {
   /** Measures the storage of this node. */
@@ -30,13 +30,13 @@ export class StorageLimit {
   readonly #reserveBytes: number;
   readonly #lastResort: LastResort | null;
   /**
-   * Peers that last said that they are exhausted. A sleep forgets their sizes, but must keep this, because they have no
-   * reserve.
+   * Peers whose last report said that they are exhausted. The sizes of peers are forgotten in a sleep, but this set must be kept,
+   * because these peers have no reserve.
    */
   readonly #exhausted: Set<NodeId>;
   /** The bytes that this node has freed since its last sleep, while peers were exhausted. */
   #freedBytes = 0;
-  /** Whether the last batch or log found no room. */
+  /** Whether the last batch or new log was refused for lack of room. */
   #isFull = false;
 
   constructor(raft: Raft, storage: Storage, ballast: Ballast | null, bytesMax: number, notes: Notes) {
@@ -53,12 +53,12 @@ export class StorageLimit {
     return this.#lastResort?.isInUse === true;
   }
 
-  /** The size that this node counts as. */
+  /** The size that this node reports, bytes. An exhausted node counts as full. */
   get bytes(): number {
     return Math.max(this.gauge.bytes, this.isExhausted ? this.#exhaustedBytes : 0);
   }
 
-  /** Called after each cycle, when all is written. An exhausted node also calls it before, because there may be room again. */
+  /** Called after each cycle's writes. An exhausted node also calls it before a cycle, because there may be room again. */
   review(now: number): void {
     const before = this.gauge.bytes;
     this.gauge.review();
@@ -80,14 +80,14 @@ export class StorageLimit {
     else this.#exhausted.delete(peer);
   }
 
-  /** The notes of a leader that falls asleep. Its peers remove the same rows as it did, but only after their last answer. */
+  /** The notes of a leader that falls asleep. Its peers free the same rows as it did, but their last answers don't show that. */
   sleep(): Notes {
     if (this.#freedBytes >= reliefBytes) this.#exhausted.clear();
     this.#freedBytes = 0;
     return { exhausted: [...this.#exhausted] };
   }
 
-  /** The size that an exhausted node reports, unless it is larger. */
+  /** The size that an exhausted node reports, unless its real size is larger. */
   get #exhaustedBytes(): number {
     return this.mark + 1;
   }
@@ -96,7 +96,7 @@ export class StorageLimit {
   takes(entry: LogEntry, bytes: number, logs: LogView): boolean {
     if (makesRoom(entry)) return true;
     const after = this.#usedBytes + bytes;
-    // Positions of consumers, tokens and seals replace what was there before, which is removed soon.
+    // A consumer's position, a fencing token or a close replaces an older row, which is removed soon.
     if (after > this.#limit && !isGrowth(entry, logs)) return after <= this.mark + this.#reserveBytes / 2;
     this.#isFull = after > this.#limit;
     return !this.#isFull;
@@ -143,10 +143,10 @@ function isGrowth(entry: LogEntry, logs: LogView): boolean {
   return entry.kind === "create" || batchOf(entry) !== null;
 }
 
-/** What a row takes beside the data of its entry, with its places in the indexes, bytes. */
+/** The size of a row without the data of its entry, but with its index entries, bytes. */
 const rowBytes = 300;
 
-/** The size of this node's storage. To read it takes a statement, so it is estimated in between. */
+/** The size of this node's storage. Reading it costs an SQL statement, so it is estimated between two reads. */
 class Gauge {
   readonly #storage: Pick<Storage, "size">;
   readonly #stepBytes: number;
@@ -190,17 +190,17 @@ class Gauge {
 const ballastShare = 1 / 8;
 /** The smallest ballast, bytes. */
 const ballastBytesMin = 131_072;
-/** Up to this size the ballast is twice the data, bytes. It must free more than the last batch took, which can be 1 MiB. */
+/** Up to this size the ballast is twice the data, bytes. Dropping it must free more than a batch, which can be 1 MiB. */
 const batchRoomBytes = 2_097_152;
 /** The largest ballast, bytes: as much as a leader can have under way. */
 const ballastBytesMax = 16_777_216;
 
-/** How often a node without ballast tries whether the platform has room again, ms. */
+/** How often a node without ballast checks whether the platform has room again, ms. */
 const retryMs = 60_000;
 
 /**
- * Keeps a node working if the platform's storage ends before `STORAGE_MAX_BYTES`. The node then drops its ballast, and counts
- * as full until it can take it again.
+ * Keeps a node working if the platform has no more room before `STORAGE_MAX_BYTES` is reached. The node then drops its ballast,
+ * and counts as full until it can write the ballast again.
  */
 class LastResort {
   readonly #ballast: Ballast;
@@ -211,7 +211,7 @@ class LastResort {
   #refused: { readonly at: number; readonly dataBytes: number } | null = null;
   #mustWait: boolean;
 
-  /** `reserveBytes`: the ballast is at most a quarter of that. */
+  /** The ballast is at most a quarter of `reserveBytes`. */
   constructor(ballast: Ballast, reserveBytes: number) {
     this.#ballast = ballast;
     this.#bytesMax = Math.min(ballastBytesMax, reserveBytes / 4);
@@ -225,14 +225,14 @@ class LastResort {
   }
 
   /**
-   * Without a leader a node writes nothing. So it would never drop its ballast, although the others may need that room to
+   * Without a leader a node writes nothing. So it would never drop its ballast, although the other nodes may need that room to
    * vote.
    */
   leaderless(): void {
     if (this.#held !== null) this.#ballast.touch();
   }
 
-  /** Fits the ballast to a storage of this size, in few large steps. True: this has written. */
+  /** Fits the ballast to a storage of this size, in few large steps. Returns whether it wrote. */
   review(storageBytes: number, now: number): boolean {
     const dataBytes = storageBytes - (this.#held ?? 0);
     if (this.#mustWait) this.#refused = { at: now, dataBytes };

@@ -36,8 +36,8 @@ export class Sweeper {
   }
 
   /**
-   * When `review` must be called at the latest, on the clock of consensus. Null if that needs no alarm of its own,
-   * because a leader with peers has one for its heartbeats.
+   * When `review` must be called at the latest, on the clock of consensus. Null: the sweeper needs no alarm of its own. A leader
+   * with peers already has an alarm for its heartbeats.
    */
   get reviewAt(): number | null {
     const { role, sleepMark } = this.#raft.state;
@@ -45,8 +45,8 @@ export class Sweeper {
   }
 
   /**
-   * Checks the next logs, and passes their entries to `write`, which returns false if the leader accepts no more. `now` is on
-   * the clock of consensus, `wallNow` in ms since the epoch.
+   * Checks the next logs, and passes the resulting trims and deletions to `write`, which returns false if the leader accepts no
+   * more. `now` is on the clock of consensus, `wallNow` in ms since the epoch.
    */
   review(now: number, wallNow: number, write: (entry: LogEntry) => boolean): void {
     const { role, lastIndex, sleepMark } = this.#raft.state;
@@ -69,7 +69,7 @@ export class Sweeper {
     if (page.length < logsMax) this.#lastIndex = this.#passEnd;
   }
 
-  /** Begins a pass. Later changes wait for the next one, so that busy logs do not delay quiet ones. */
+  /** Begins a pass. Later changes wait for the next pass, so that busy logs do not delay quiet ones. */
   #begin(lastIndex: Index): void {
     this.#lastIndex = toIndex(0);
     this.#passEnd = lastIndex;

@@ -6,7 +6,9 @@ export interface WriterOptions {
   readonly windowMs: number;
   /** How many windows in a row one member must carry. */
   readonly windows: number;
-  /** A member carries a window if it has more than this share of the appends. At least 0.5, so that two can't take turns. */
+  /**
+   * A member carries a window if it has more than this share of the appends. At least 0.5, so that two members can't take turns.
+   */
   readonly share: number;
   /** A window with fewer appends does not count. */
   readonly appendsMin: number;
@@ -17,8 +19,8 @@ export interface WriterOptions {
 type Counts = Map<NodeId, number>;
 
 /**
- * Counts near which member appends enter, in fixed windows from `now` on. It has no timer: a window ends with
- * the first call after its end.
+ * Counts appends by the member that is nearest to their client, in fixed windows from `now` on. It has no timer: a window ends
+ * with the first call after its end.
  */
 export class Writers {
   readonly #options: WriterOptions;
@@ -27,7 +29,7 @@ export class Writers {
   #counts: Counts = new Map();
   /** Appends of the window before. */
   #lastCounts: Counts = new Map();
-  /** The member that carried the last windows, and how many. */
+  /** The member that carried the last windows. `#streak`: how many in a row. */
   #carrier: NodeId | null = null;
   #streak = 0;
 
@@ -37,13 +39,13 @@ export class Writers {
     this.#windowStart = now;
   }
 
-  /** An append has entered near a member. */
+  /** Counts an append whose client is nearest to the member `near`. */
   appended(near: NodeId, now: number): void {
     this.#endWindows(now);
     this.#counts.set(near, (this.#counts.get(near) ?? 0) + 1);
   }
 
-  /** The member near which most appends enter, clearly and steadily; null: none, or it is too early to tell. */
+  /** The member that has carried enough windows in a row; null: none, or it is too early to tell. */
   carrier(now: number): NodeId | null {
     this.#endWindows(now);
     const { windows, coolDownMs } = this.#options;

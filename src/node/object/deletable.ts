@@ -12,12 +12,12 @@ interface DeletableParts {
   readonly bucket: R2Bucket | null;
   /** The prefix of the cluster's objects in the bucket. */
   readonly archivePrefix: (cluster: string) => string;
-  /** Asks the catalogue. If the time to erase the cluster has come, this call decides it. Null: the cluster is not listed. */
+  /** Asks the catalogue. If the erasure is due, this call makes it final. Null: the cluster is not listed. */
   readonly askCatalogue: (cluster: string) => Promise<Deletion | null>;
 }
 
 /**
- * Stores whether the node's cluster is deleted, apart from the node's other data. The object of a deleted node serves
+ * Stores whether the node's cluster is deleted, separately from the node's other data. The object of a deleted node serves
  * nothing. It erases itself when its time has come, but asks the catalogue first: it may have missed that the deletion was
  * undone.
  */
@@ -34,7 +34,9 @@ export class Deletable {
     return this.#known !== null && this.#known.eraseAt !== null;
   }
 
-  /** Stores a deletion or its end durably. True: the object must restart, because it stops serving, or serves again. */
+  /**
+   * Durably stores a deletion, or that it was undone. True: the object must restart, because it stops serving, or serves again.
+   */
   async learn(deletion: Deletion): Promise<boolean> {
     const { storage } = this.#parts;
     if (deletion.version <= (this.#known?.version ?? 0)) return false;
@@ -48,8 +50,8 @@ export class Deletable {
   }
 
   /**
-   * Handles the alarm of a deleted cluster. If it is time, erases the cluster's archive and the node's data. Returns as
-   * `learn`.
+   * Handles the alarm of a deleted cluster. If it is time, erases the cluster's archive and the node's data. True: the object
+   * must restart.
    */
   async rang(): Promise<boolean> {
     const { storage } = this.#parts;
@@ -60,7 +62,7 @@ export class Deletable {
     }
     const truth = await this.#ask(cluster);
     if (truth?.isErased === true && (await this.#empty(cluster))) {
-      // The alarm must not go before the data: only the alarm would erase data that was left.
+      // The alarm must not be deleted before the data: nothing else would erase data that is left.
       await storage.deleteAll();
       return false;
     }

@@ -28,13 +28,13 @@ import type { SocketFace } from "./socket-face.ts";
 const alarmLostAfterMs = 2_000;
 
 /**
- * The objects whose last instance ended because their database was full. They could not store that. If an object restarts in
- * another isolate, it fails once more, and is noted there.
+ * The objects whose last instance ended because their database was full. They could not store this fact. If an object restarts in
+ * another isolate, it fails once more, and that isolate notes it.
  */
 const endedFull = new Set<string>();
 
 /**
- * The ids of the objects that a limit of the account has stopped. They can't store that, but their isolate usually outlives
+ * The ids of the objects that a limit of the account has stopped. They can't store this fact, but their isolate usually outlives
  * them.
  */
 const stoppedByLimit = new Set<string>();
@@ -176,14 +176,17 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return this.#run(() => sockets.open(request));
   }
 
-  /** Loads the code for sockets at the first one, because most nodes have none and start faster without it. */
+  /** Loads the code for sockets only when the first socket comes. Most nodes have none, and start faster without that code. */
   async #socketFace(): Promise<SocketFace> {
     this.#opening ??= this.#openSockets();
     this.#sockets = await this.#opening;
     return this.#sockets;
   }
 
-  /** Throws the platform's error while the limit lasts. Otherwise a node that can read, but not write, would seem healthy. */
+  /**
+   * Throws the platform's error while a limit of the account blocks writes. Otherwise a node that can read, but not write, would
+   * seem healthy.
+   */
   #probeLimit(): void {
     const id = this.ctx.id.toString();
     if (!stoppedByLimit.has(id)) return;
@@ -194,8 +197,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   #status(): Status | null {
     this.#probeLimit();
-    // A local process that was killed may have stored entries without the alarm. A status may be the only request that
-    // follows.
+    // A local process that was killed may have stored entries without the alarm. A request for the status may be the only event
+    // that follows.
     this.#run(() => this.#node.keepAlarm());
     const status = this.#node.status();
     if (status === null) return null;

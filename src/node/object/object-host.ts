@@ -39,8 +39,8 @@ export interface ObjectParts {
 const lingerMs = 100;
 
 /**
- * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two can share a bucket even if
- * their clusters have the same name.
+ * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments can share a bucket
+ * even if their clusters have the same name.
  */
 export const archivePrefix = (nodes: DurableObjectNamespace, cluster: string): string =>
   `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
@@ -140,9 +140,9 @@ export class ObjectHost implements Host {
   }
 
   /**
-   * The link for messages, which is kept until a message is lost. Peers call each other in turn, so new links would nest ever
-   * deeper: see `NewsLink`. A kept link fails if the peer's object was reset meanwhile. Messages can then be sent again. The
-   * outcome of a request would be unknown, so each request has its own link.
+   * The link for messages, which is kept until a message is lost. Peers call each other in turn, so each new link would make the
+   * chain of calls deeper: see `NewsLink`. A kept link fails if the peer's object was reset meanwhile. Messages can then be sent
+   * again. But a request that failed this way would have an unknown outcome, so each request gets a new link.
    */
   #keptLink(to: NodeId): NodeLink {
     const link = this.#links.get(to) ?? this.#linkTo(to);

@@ -10,10 +10,10 @@ import type { Replica, Subscriber, TailEnd } from "./replica.ts";
 
 /** How subscribers are served. */
 export interface FanOutOptions {
-  /** The limits of one page, in records and bytes. It holds at least one batch, even a larger one. */
+  /** The limits of one page, in records and bytes. A page holds at least one batch, even if that batch exceeds them. */
   readonly pageRecords: number;
   readonly pageBytes: number;
-  /** A round ends once it has sent this many bytes, or up to a page more. All of them stay in memory until it ends. */
+  /** A round ends once it has sent this many bytes, or up to a page more. These bytes stay in memory until the round ends. */
   readonly roundBytes: number;
   /** How long a subscriber may give no credit while records wait, ms. Then it is dropped. */
   readonly stallMs: number;
@@ -23,12 +23,12 @@ export interface FanOutOptions {
 const roundPages = 64;
 /** The pause between two rounds, ms. It begins once the runtime has sent the pages, and leaves time for other events. */
 const pauseMs = 2;
-/** A round in the turn of a tenant ends once it has cost this much, ms. */
+/** In a tenant's turn, a round ends once it has cost this much, ms. */
 const turnMs = 2;
 
 /** The most pages that are kept from one round to the next. */
 const placesMax = 16;
-/** No pages are kept after a round that sent more bytes than this, because each page keeps the text that was made of it. */
+/** No pages are kept after a round that sent more bytes than this, because each page also holds its formatted text. */
 const keptBytesMax = 4_194_304;
 
 /** The pages and bytes that a round has sent so far, and what that has cost. */
@@ -39,12 +39,12 @@ interface Sent {
 }
 
 /**
- * Serves all subscribers of logs at one node. Each due subscriber gets a page, which is read once for all at the same
- * position.
+ * Serves all subscribers of logs at one node. Each due subscriber gets a page, which is read only once for all subscribers at the
+ * same position.
  *
- * The work is done in small rounds. A timer starts the next round. It rings only after the runtime has sent the last pages
- * and served other events, so appends go before tails. Subscribers get the time that is left. If that is little, their pages
- * grow.
+ * The work is done in small rounds. A timer starts the next round. It rings only after the runtime has sent the last pages and
+ * served other events, so appends go before tails. Subscribers get the time that is left. If little time is left, their pages get
+ * larger.
  *
  * Nothing is pending without new records, so the object may lose its memory. Its subscribers then join again.
  */
@@ -63,7 +63,7 @@ export class FanOut {
   readonly #fetching = new Set<Subscriber>();
   /** The readable index up to which subscribers were notified. */
   #toldIndex: Index = toIndex(0);
-  /** The pages that were read as of an index, by place. */
+  /** The pages that were read as of `#pagesIndex`, by log and position. */
   readonly #pages = new Map<string, QueryResult | null>();
   #pagesIndex: Index = toIndex(0);
   #roundAt = 0;
@@ -79,7 +79,7 @@ export class FanOut {
     return this.#byLog.size > 0;
   }
 
-  /** Adds a subscriber, or puts it behind all that are due. It is served from the next `settled` on. */
+  /** Adds a subscriber, or moves it to the end of the queue. It is served from the next `settled` on. */
   join(subscriber: Subscriber): void {
     const { log } = subscriber.position;
     const others = this.#byLog.get(log) ?? new Set();
@@ -118,10 +118,11 @@ export class FanOut {
     this.#goOn();
   }
 
-  /** Makes subscribers due if their log changed, or if they waited for a later index. `changed` is null if any log may have. */
+  /** Makes subscribers due if their log changed, or if they waited for a later index. `changed`: null means all logs. */
   #wake(changed: readonly LogId[] | null): void {
     for (const log of changed ?? this.#byLog.keys()) {
-      // A subscriber that waits for its tenant's turn gets the news then. To move it again would be work that no tenant pays for.
+      // A subscriber that waits for its tenant's turn gets the news in that turn. Moving it again would be work that no tenant
+      // pays for.
       for (const subscriber of this.#byLog.get(log) ?? [])
         if (this.#paced.get(subscriber.tenant)?.has(subscriber) !== true) this.#due.add(subscriber);
     }
@@ -175,7 +176,9 @@ export class FanOut {
     replica.pace.charge(subscriber.tenant, ms);
   }
 
-  /** The subscribers of a tenant that wait. They get one round in each turn, so the tenant's requests come in between. */
+  /**
+   * The subscribers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests come in between.
+   */
   #pacedOf(tenant: string, pace: Pace): Set<Subscriber> {
     const known = this.#paced.get(tenant);
     if (known !== undefined) return known;
@@ -223,7 +226,7 @@ export class FanOut {
     else if (now - position.stalledAt >= this.#options.stallMs) this.#end(subscriber, { kind: "dropped" });
   }
 
-  /** The next page of a subscriber. It is read once for all at the same place. */
+  /** The next page of a subscriber. It is read only once for all subscribers at the same position. */
   #page({ position, tenant }: Subscriber, replica: Replica, index: Index): QueryResult | PartsMissing | null {
     const { name, log, next: seq } = position;
     const place = `${log}:${seq}`;
@@ -271,7 +274,7 @@ export class FanOut {
       sent.bytes += bytes;
       subscriber.move({ ...position, credit: position.credit - bytes, next: result.next, stalledAt: null });
     }
-    // The subscriber may have left just now, with all others on its connection, if that was lost or closed.
+    // If its connection was lost or closed just now, the subscriber has left, like all others on that connection.
     if (!this.#isHere(subscriber)) return;
     if (isEnd(result)) this.#end(subscriber, { kind: "closed" });
     else if (hasRecords && !result.complete) this.#due.add(subscriber);

@@ -36,7 +36,7 @@ const SCANNED_MAX = 2_000;
 /** The most logs in one answer, for the same reason. */
 const LOGS_MAX = 200;
 
-/** The most forks of one log that are listed. The newest ones count. */
+/** The most forks of one log that are listed. The newest forks are chosen. */
 const FORKS_MAX = 1_000;
 
 /** The cache of a node without an archive. */
@@ -167,7 +167,7 @@ function page(query: PageQuery, life: Life, reading: Reading): Page {
 }
 
 /**
- * The most records of an exported page. Each line repeats its producer, so it can be hundreds of times as large as its
+ * The most records of an exported page. Each line repeats its producer, so a line can be hundreds of times as large as its
  * record.
  */
 const exportedRecordsMax = 5_000;
@@ -216,7 +216,7 @@ interface HeldSpan extends Span {
   readonly archived: number;
 }
 
-/** The logs that hold the records [from, until) of a log: for a fork, partly its sources. In order, and none empty. */
+/** The spans that hold the records [from, until) of a log, in order, and none empty. A fork has spans in its sources too. */
 function spansOf({ id, state }: Life, view: LogView, from: number, until: number): readonly HeldSpan[] {
   const parts = [...(state.fork?.lineage ?? []), { log: id, until }];
   const spans = parts.map((part, at) => ({
@@ -232,7 +232,7 @@ function spansOf({ id, state }: Life, view: LogView, from: number, until: number
     }));
 }
 
-/** The first record of several consecutive spans that was appended at this time or later. */
+/** Searches consecutive spans for the first record that was appended at this time or later. */
 function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: number): Seq | null {
   for (const span of spans) {
     const found = reading.seekTime(span, timestamp, span.archived);
@@ -246,7 +246,7 @@ interface PageBounds {
   readonly bytesMax: number;
 }
 
-/** Batches from several consecutive spans, cut at the end of each. At least one, if there is one. */
+/** Batches from several consecutive spans, cut at the end of each span. Returns at least one batch, if any exists. */
 function readSpans(reading: Reading, spans: readonly HeldSpan[], room: PageBounds): readonly StoredBatch[] {
   const batches: StoredBatch[] = [];
   let { recordsMax, bytesMax } = room;

@@ -77,18 +77,18 @@ function newestWithin(entries: readonly Entry[], limit: number): Entry[] {
   return entries.slice(cut + 1);
 }
 
-/** The most logs, or producers, that are remembered. Beyond that all are forgotten. */
+/** The most logs, or producers, that are remembered. If there are more, all are forgotten. */
 const rememberedMax = 2_000;
 
 /**
- * The logs after all entries of the leader, for its decisions. It remembers what the last decisions needed, so most appends
- * read no rows. That stays true while this node leads, because only its own decisions change a log then. Everything else is
- * read from the rows.
+ * The view on which the leader decides: the logs as of its last entry, committed or not. It remembers what the last decisions
+ * needed, so most appends read no rows. The remembered data stays correct while this node leads, because only the leader's own
+ * decisions change a log. Everything else is read from the rows.
  */
 export class RecentLogs implements LogView {
   readonly #raft: Raft;
   readonly #storage: Storage;
-  /** The term of what is remembered. A node leads a term only once. */
+  /** The term in which the remembered data was read. A node leads a term only once. */
   #term: Term = 0;
   readonly #lives = new Map<string, Life>();
   readonly #tails = new Map<LogId, Tail>();
@@ -140,7 +140,9 @@ export class RecentLogs implements LogView {
     return this.#rows.documentChangedAt(log, key);
   }
 
-  /** The leader has proposed an entry. What an append does to its log is known; any other change is read from its row. */
+  /**
+   * Notes an entry that the leader has proposed. An append updates the remembered data. Any other change is read from its row.
+   */
   proposed(entry: LogEntry, index: Index, term: Term): void {
     if (entry.kind === "append") this.#appended(entry, index, term);
     else this.#changed(entry);

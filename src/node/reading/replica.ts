@@ -34,7 +34,7 @@ export class Replica {
   }
 
   /**
-   * The last committed index that can be read. Null: the node has half of a snapshot, or has just started and knows no commit
+   * The last committed index that can be read. Null: the node has an incomplete snapshot, or has just started and knows no commit
    * yet. A known commit always lies after the snapshot, because compaction leaves the last entries.
    */
   get readableIndex(): Index | null {
@@ -43,7 +43,7 @@ export class Replica {
     return isKnown ? commitIndex : null;
   }
 
-  /** The logs that entries in (after, upTo] changed; null: any, because a snapshot came in. */
+  /** The logs that entries in (after, upTo] changed; null: any log may have changed, because a snapshot came in. */
   changed(after: Index, upTo: Index): readonly LogId[] | null {
     return after < this.#raft.state.snapshot.index ? null : this.#storage.touched(after, upTo);
   }
@@ -56,7 +56,7 @@ export class Replica {
     return isOver || view.tail(log).seq > next;
   }
 
-  /** As `result`. */
+  /** Reads a page, as `result` does. */
   page(query: Omit<PageQuery, "kind" | "waitMs">, upTo: Index): QueryResult | PartsMissing | null {
     return this.result({ kind: "page", ...query, waitMs: 0 }, upTo);
   }
@@ -82,11 +82,11 @@ export interface TailPosition {
   readonly log: LogId;
   /** The next record that is wanted. */
   readonly next: Seq;
-  /** Bytes that may still be sent, as `Subscriber.send` counts them; below 0 if the last page was larger. */
+  /** Bytes that may still be sent, as `Subscriber.send` counts them; below 0 if the last page exceeded the credit. */
   readonly credit: number;
-  /** The log can be read here only once this index is committed here. */
+  /** A node can serve the subscriber only once it knows that this index is committed. */
   readonly minIndex: Index;
-  /** Since when a record waits for its credit, ms since the epoch; null: nothing does. */
+  /** When a record began to wait for credit, ms since the epoch; null: no record waits. */
   readonly stalledAt: number | null;
 }
 
@@ -109,11 +109,11 @@ export interface Subscriber {
   readonly position: TailPosition;
   /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */
   readonly credit: number;
-  /** The subscribers whose credit is missing while it may be sent nothing: itself, or others on its connection. */
+  /** If nothing may be sent to this subscriber: who lacks credit. That is the subscriber itself, or others on its connection. */
   readonly heldUpBy: readonly Subscriber[];
   /** Stores its new position. */
   move(position: TailPosition): void;
-  /** Sends the records of a page from its position on. Returns the credit that this takes, bytes. */
+  /** Sends the records of a page, starting at the subscriber's position. Returns the credit that this takes, bytes. */
   send(page: Page): number;
   /** The tail ends. */
   end(why: TailEnd): void;

@@ -41,9 +41,9 @@ interface JoiningAppend {
   readonly caller: Caller;
 }
 
-/** A request for a command. */
+/** The request that a command came with. */
 export interface Caller {
-  /** The member near which the request entered. Null: not known. */
+  /** The member nearest to the request's client. Null: not known. */
   readonly near: NodeId | null;
   /** The limits of its tenant. */
   readonly quotas: readonly Quota[];
@@ -64,7 +64,7 @@ export interface MemberParts {
   readonly placement: Placement;
   readonly notifier: Notifier;
   readonly counters: NodeCounters;
-  /** The logs after all entries of the leader. */
+  /** The logs as of the leader's last entry, committed or not. */
   readonly logs: RecentLogs;
   /** The appends of the current cycle that are not decided yet. */
   readonly joining: JoiningAppend[];
@@ -96,7 +96,7 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
   };
   const leave = parts.pace.wait(tenant, run);
   ticket.ifLate = () => {
-    // A long poll has an answer for this case: the empty page.
+    // A long poll whose time runs out keeps its usual answer: the empty page.
     const late = ifLate();
     return late.kind === "failure" ? failure(parts, "too-many-requests") : late;
   };

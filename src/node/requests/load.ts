@@ -3,7 +3,7 @@ import { costMs, Shares } from "../../transport/pace.ts";
 import type { FailureReason, Request } from "../../transport/protocol.ts";
 import type { NodeOptions } from "../options.ts";
 
-/** The size of a waiting command beside its records, bytes. */
+/** The size of a waiting command without its records, bytes. */
 const overheadBytes = 256;
 
 type Limits = Pick<NodeOptions, "requestsMax" | "readersMax" | "uncommittedBytesMax">;
@@ -27,7 +27,7 @@ export class Load {
     this.#limits = limits;
     this.#requests = new Shares(limits.requestsMax);
     this.#readers = new Shares(limits.readersMax);
-    // All tenants together stay below the bound of consensus, which does not know tenants.
+    // All tenants together stay below Raft's limit (`uncommittedBytesMax`), which does not tell tenants apart.
     this.#bytes = new Shares(limits.uncommittedBytesMax / 2);
   }
 

@@ -17,21 +17,21 @@ const namesMax = 500;
 /** What it costs to look at one fork, in rows. */
 const forkRows = 5;
 
-/** The most tenants that are remembered. Beyond that all are forgotten. */
+/** The most tenants that are remembered. If there are more, all are forgotten. */
 const rememberedMax = 10_000;
 
 /** The most counts that outlast a sleep. Prefixes with more logs come first. */
 const notedMax = 500;
 
 /**
- * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds what it proposes, and counts
- * again only before it would refuse. So a count costs no write of its own, and a tenant without limits costs nothing. The
- * counts are right as long as this node leads: then only its own entries change a log.
+ * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds the entries that the leader
+ * proposes, and counts again only before it would refuse an entry. So a count costs no write of its own, and a tenant without
+ * limits costs nothing. The counts are right as long as this node leads: then only its own entries change a log.
  */
 export class Quotas {
   readonly #raft: Raft;
   readonly #storage: Storage;
-  /** The logs after all entries of the leader. */
+  /** The logs as of the leader's last entry, committed or not. */
   readonly #view: LogView;
   readonly #pace: Pace;
   #term: Term;
@@ -77,8 +77,8 @@ export class Quotas {
   }
 
   /**
-   * Why an entry must not be proposed. Null: it may, and counts towards the rate. `quotas` come from `of`; `now` never goes
-   * back.
+   * Why an entry must not be proposed. Null: it may be proposed, and it counts towards the rate of appends. `quotas` come from
+   * `of`; `now` never goes back.
    */
   admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
     const growth = growthOf(entry, this.#view);
@@ -145,7 +145,7 @@ function add(count: Count, { logs, bytes }: Usage): void {
   count.bytes += bytes;
 }
 
-/** The limit that growth would pass. A tenant that is beyond a limit can still do what adds nothing. */
+/** The limit that `growth` would exceed. A tenant that is beyond a limit can still make changes that add nothing. */
 function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): FailureReason | null {
   if (logs !== null && growth.logs > 0 && used.logs + growth.logs > logs) return "logs-limit";
   return bytes !== null && growth.bytes > 0 && used.bytes + growth.bytes > bytes ? "bytes-limit" : null;
@@ -159,7 +159,7 @@ function growthMax(commands: readonly Command[]): Usage {
   return { logs, bytes: commands.reduce((sum, command) => sum + ITEM_BYTES + payloadBytes(command), 0) };
 }
 
-/** What an entry adds. `view` is without the entry. It reads only what the decision has just read. */
+/** What an entry adds. `view` does not include the entry. This function reads only what the decision has just read. */
 function growthOf(entry: LogEntry, view: LogView): Usage {
   if (entry.kind === "document")
     return {
@@ -171,7 +171,7 @@ function growthOf(entry: LogEntry, view: LogView): Usage {
   return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
 }
 
-/** What the next logs with a prefix hold, as of `upTo`. Throws `StorageError`. */
+/** The usage of the next logs after `after` that have the prefix, as of `upTo`. Throws `StorageError`. */
 export function usageOf(
   { prefix, after }: Omit<UsageQuery, "kind">,
   storage: Storage,
@@ -186,7 +186,7 @@ export function usageOf(
     const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;
     bytes += ITEM_BYTES + heldBytes(head, first, storage, upTo);
     if (!deleted) logs += 1;
-    // The rows of consumers go only with the last record.
+    // The rows of a log's consumers are removed only with its last record.
     if (!deleted || Number.isFinite(first)) bytes += documents * ITEM_BYTES;
   }
   const next = holdings.length === namesMax ? (holdings.at(-1)?.life.name ?? null) : null;
@@ -197,7 +197,7 @@ export function usageOf(
 const ownBytes = ({ life, tail }: LogHead): number =>
   life.deleted ? 0 : tail.bytes - life.state.trimmedBytes;
 
-/** The bytes of a log. Forks may keep records from `needed` on that the log itself has trimmed or deleted. */
+/** The bytes of a log. Its forks keep the records from `needed` on, even if the log has trimmed or deleted them. */
 function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index): number {
   const { life, tail } = head;
   const view = storage.view(upTo);

@@ -40,7 +40,7 @@ export function serveCommand(
   const caller = { near: near ?? null, quotas, ticket };
   const now = parts.host.now();
   const began = beganAt ?? now;
-  // A limit refuses single appends, so an append under limits has an entry of its own.
+  // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its own.
   if (
     command.kind === "append" &&
     quotas.length === 0 &&
@@ -71,7 +71,7 @@ export function serveJoining(parts: MemberParts): void {
   }
 }
 
-/** Decides a command on all entries so far. Some may be uncommitted, so the answer waits for their commit. */
+/** Decides a command on all entries so far. Some entries may be uncommitted, so the answer waits for their commit. */
 function serveAs(
   parts: MemberParts,
   command: Command,
@@ -126,8 +126,8 @@ function failAll(parts: MemberParts, reason: FailureReason, shares: readonly Sha
 const toAnswer = (outcome: Outcome): Answer => ({ kind: "outcome", outcome });
 
 /**
- * Decides commands in their order. Answers when all have an answer, or at the deadline with what is true of each then. Each
- * step of a restore needs the earlier ones, so no step runs after one that failed.
+ * Decides commands in their order. Answers when every command has an answer. At the deadline, it answers with what is known of
+ * each command by then. Each step of a restore needs the earlier steps, so no step runs after a failed one.
  */
 export function serveCommands(
   parts: MemberParts,

@@ -9,8 +9,8 @@ import type { Ticket } from "./waiting.ts";
 type Asked = Carried & QueryRequest;
 
 /**
- * A local read becomes linearizable if this node has not committed its `minIndex`. It then sees all that its client can have
- * seen, and never waits for an index that may not come.
+ * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees all that its client
+ * can have seen, and never waits for an index that may not come.
  */
 export function withConsistency(request: Request, commitIndex: Index): Request {
   const isAhead = request.kind === "query" && request.minIndex > commitIndex;
@@ -21,8 +21,8 @@ export function withConsistency(request: Request, commitIndex: Index): Request {
 export function serveQuery(parts: MemberParts, request: Asked, context: RequestContext): void {
   const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
   if (request.consistency === "local") {
-    // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always more
-    // than the snapshot, because compaction leaves the last entries.
+    // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always a committed
+    // entry after the snapshot, because compaction leaves the last entries.
     answerFrom(toIndex(parts.raft.state.snapshot.index + 1));
   } else if (parts.raft.state.role.name === "leader") {
     confirm(parts, toIndex(0), context.ticket, answerFrom);
@@ -30,7 +30,7 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
     const answer = (answer: Answer): void =>
       answer.kind === "read-index" ? answerFrom(answer.index) : context.ticket.answer(answer);
     const { id, currentTerm: term } = parts.raft.state;
-    // A newer instance of this object may have voted in a later term. Then this one must not confirm the read.
+    // A newer instance of this object may have voted in a later term. Then this instance must not confirm the read.
     parts.storage.assertCurrent();
     const { query: _, consistency: _c, minIndex: _i, ...carried } = request;
     handOn(parts, { ...carried, kind: "read-index", asker: { id, term } }, context, { answer });
@@ -38,8 +38,8 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
 }
 
 /**
- * Answers once `index` can be read. Half of a snapshot can't be read, and one may arrive during a wait, so each attempt
- * checks.
+ * Answers once `index` can be read. An incomplete snapshot can't be read. A snapshot may begin during a wait, so each attempt
+ * checks again.
  */
 function answerQuery(
   parts: MemberParts,
@@ -82,7 +82,7 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
   }
 }
 
-/** Reads again once the parts of volumes that it needs are here. */
+/** Fetches the missing parts of volumes, and then reads again. */
 function awaitParts(parts: MemberParts, request: Asked, missing: PartsMissing, ticket: Ticket): void {
   ticket.ifLate = () => failure(parts, "archive-unavailable");
   parts.replica.fetch(missing, {
@@ -95,7 +95,7 @@ function awaitParts(parts: MemberParts, request: Asked, missing: PartsMissing, t
   });
 }
 
-/** Whether a read waits: it does at the end of a log that may grow, unless the log now begins later than asked for. */
+/** Whether a read waits. It waits at the end of a log that may grow, unless the position that it asked for is trimmed. */
 function mayWait({ from, waitMs }: PageQuery, page: Page): boolean {
   const isMissed = from.at === "seq" && from.seq < page.from;
   return waitMs > 0 && page.from === page.tail && !isEnd(page) && !isMissed;

@@ -20,7 +20,7 @@ import { Ticket } from "./waiting.ts";
 /**
  * Starts the time limit of a request. Call `serve` when its turn comes.
  *
- * Every answer, also a refusal, waits until the entries that it was decided on are committed in the leader's term. A refusal
+ * Every answer, even a refusal, waits until the entries that it was decided on are committed in the leader's term. A refusal
  * leaves no entry, so it also waits until a majority has confirmed that this node still led when it decided.
  */
 export function openRequest(
@@ -84,7 +84,9 @@ function lead(parts: MemberParts, request: LeaderRequest, context: RequestContex
   }
 }
 
-/** Serves commands once the usage of their tenant is counted. By then another node may lead, so the request begins again. */
+/**
+ * Serves commands once the usage of their tenant is counted. After a count the request begins again: the leader may have changed.
+ */
 function serveWrite(
   parts: MemberParts,
   request: Carried & (CommandRequest | CommandsRequest),
@@ -107,7 +109,7 @@ function serveWrite(
 /** How long a call may be on its way, ms: far longer than the platform tries to deliver it. */
 const wayMsMax = 60_000;
 
-/** Whether a command must not be decided before it is known when it began. */
+/** Whether the request does not say when it began, although a command needs that time because its log changed recently. */
 function lacksDate(
   { logs, host, intact }: MemberParts,
   { beganAt }: CommandRequest | CommandsRequest,
@@ -122,14 +124,14 @@ function lacksDate(
 const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 
-/** Begins a hand-over. The answer says only that. Whether leadership moves shows in the status. */
+/** Begins a hand-over. The answer says only that it has begun. Whether leadership moves shows in the status. */
 function serveTransfer(parts: MemberParts, to: NodeId, ticket: Ticket): void {
   const { raft, placement, host } = parts;
   const begun = to === raft.state.id ? "begun" : placement.handOver(to, "request", parts.now(), host.now());
   ticket.answer(begun === "begun" ? { kind: "transferring" } : failure(parts, begun));
 }
 
-/** Changes the members. A refusal is true only if this node leads, so that is confirmed first. */
+/** Changes the members. A refusal is valid only if this node still leads, so a majority must confirm that first. */
 function serveMembers(parts: MemberParts, change: MembersChange, ticket: Ticket): void {
   const begun = parts.raft.changeMembers(change, parts.now());
   const { configuration, configurationIndex, lastIndex } = parts.raft.state;

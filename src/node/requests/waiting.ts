@@ -11,8 +11,8 @@ import type { NodeCounters } from "../measures.ts";
 import type { Load } from "./load.ts";
 
 /**
- * A request waits for an entry to be committed. `settle` learns whether the entry still has this `term`; null: not known any
- * more.
+ * A request waits for an entry to be committed. `settle` learns whether the entry still has this `term`; null: that is not known
+ * any more.
  */
 interface EntryWait {
   readonly index: Index;
@@ -32,10 +32,10 @@ interface TailWait {
   readonly run: () => void;
 }
 
-/** A read that waits for a majority; `index` is null if this node stopped leading before. */
+/** A read that waits for a majority; `index` is null if this node stopped leading before the read was confirmed. */
 type ReadWait = (index: Index | null) => void;
 
-/** Everything that waits in one node. It is kept in memory, and lost with it. */
+/** Everything that waits in one node. It is kept only in memory. */
 export class Waiting {
   readonly #entries = new Set<EntryWait>();
   readonly #commits = new Set<CommitWait>();
@@ -110,7 +110,7 @@ function join<T>(waits: Set<T>, wait: T): () => void {
   return () => waits.delete(wait);
 }
 
-/** Removes the waits that are over, before any of them can wait again. */
+/** Removes and returns the waits that are over. All are removed first, because running one may add a new wait. */
 function leave<T>(waits: Set<T>, isOver: (wait: T) => boolean): readonly T[] {
   const over = [...waits].filter(isOver);
   for (const wait of over) waits.delete(wait);
@@ -134,7 +134,7 @@ export class Ticket {
     return this.#answered;
   }
 
-  /** Runs `cleanUp` when the request is answered, in any way, or at once if it is. */
+  /** Runs `cleanUp` when the request gets any answer, or at once if it already has one. */
   atEnd(cleanUp: () => void): void {
     if (this.#answered) cleanUp();
     else this.#atEnd.push(cleanUp);
@@ -191,9 +191,10 @@ interface Parts {
 }
 
 /**
- * Lets a follower hear of commits at once while readers wait there, and costs nothing while there are none. Each answer to
- * the leader says whether readers wait, so the leader learns of new ones with the next entry. If they wait for entries that
- * this node holds already, it asks the leader, whose read round informs both sides.
+ * Lets a follower hear of commits at once while readers wait at that follower. Without readers it costs nothing. Each answer to
+ * the leader says whether readers wait, so the leader learns of new readers with the next entry. If readers wait for entries that
+ * this node already holds, the node asks the leader for a read index. That round tells the leader of the readers, and this node
+ * of the commit.
  */
 export class Readers {
   readonly #parts: Parts;
@@ -209,7 +210,7 @@ export class Readers {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Call this before consensus handles messages, whose answers tell the leader. */
+  /** Call this before consensus handles messages. The answers to them tell the leader whether readers wait. */
   report(messages: readonly Message[]): void {
     const { raft, load, waiting } = this.#parts;
     const hasReaders = this.#hasTails || load.readers > 0 || waiting.hasEntries;
@@ -233,7 +234,7 @@ export class Readers {
     host.forward(leader, { kind: "read-index" }, this.#timeoutMs, () => {});
   }
 
-  /** Whether a commit that readers wait for may be known to the leader already. */
+  /** Whether readers wait here for an entry that the leader may have committed already. */
   #isKeptWaiting(): boolean {
     const { raft, waiting } = this.#parts;
     const { sleepMark, lastIndex, commitIndex } = raft.state;

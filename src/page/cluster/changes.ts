@@ -3,7 +3,7 @@ import type { Look } from "../hooks.ts";
 
 const minuteMs = 60_000;
 
-/** When there were elections in the last minute, ms since the epoch. Some may be missed, because each look counts at most one. */
+/** When there were elections in the last minute, ms since the epoch. Some may be missed, because each poll adds at most one. */
 export function withElections(
   times: readonly number[],
   before: Look<ClusterStatus>,
@@ -13,7 +13,7 @@ export function withElections(
   return now.value.term > before.value.term ? [...recent, now.at] : recent;
 }
 
-/** What has happened to a cluster between two looks at it, in sentences. */
+/** What has happened to a cluster between two polls, in sentences. */
 export function changesBetween(before: ClusterStatus, after: ClusterStatus): readonly string[] {
   const known = new Map(before.members.map((member) => [member.id, member]));
   const present = new Set(after.members.map(({ id }) => id));

@@ -58,7 +58,7 @@ export function AddMember({ status }: ChangeProps) {
   return useAllows()("admin") ? <ChangeButton change={add} /> : null;
 }
 
-/** Changes the members that the person has seen, and no others. */
+/** Changes the members, but only if the configuration is still the one that the person has seen. */
 function useChange({ configuration }: ClusterStatus): (change: MembersChange) => Promise<void> {
   const client = useTimberline();
   const { again } = useClusterNow();
@@ -78,7 +78,7 @@ const regions = Object.keys(places) as Region[];
 const regionIn = (fields: FormData): Region => String(fields.get("region")) as Region;
 
 interface RegionFieldProps {
-  /** Two nodes in one region may fail together, so the regions without one come first. */
+  /** The other members. Regions without a member come first, because two nodes in one region may fail together. */
   readonly others: readonly ClusterMember[];
   readonly proposed?: string;
 }

@@ -88,7 +88,7 @@ export function roundTripOf({ state, roundTripMs }: ClusterMember): string | und
   return roundTripMs < 1 ? "< 1 ms" : `${roundTripMs} ms`;
 }
 
-/** The state of a node in words, the worst finding first. */
+/** The state of a node in words. If several findings apply, it is the worst one. */
 export function stateOf({
   state,
   part,
@@ -112,7 +112,7 @@ export type Paces = ReadonlyMap<number, number>;
 /** How many samples are kept: about two minutes. */
 const pacesMax = 120;
 
-/** Adds how fast each node wrote between two looks. */
+/** Adds how fast each node wrote between two polls. */
 export function withPaces(
   paces: readonly Paces[],
   before: Look<ClusterStatus>,

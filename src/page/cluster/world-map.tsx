@@ -48,7 +48,7 @@ const step = 4;
 const north = 74;
 const west = -178;
 
-/** About where the platform's data centres of each region are: longitude and latitude. */
+/** The rough position of the platform's data centres in each region: longitude and latitude. */
 const places: Readonly<Record<Region, readonly [number, number]>> = {
   wnam: [-120, 40],
   enam: [-78, 40],
@@ -63,7 +63,7 @@ const places: Readonly<Record<Region, readonly [number, number]>> = {
   me: [50, 26],
 };
 
-/** A place on the map, whose unit is a degree. */
+/** A point on the map. One unit of the map is one degree. */
 const pointOf = ([longitude, latitude]: readonly [number, number]) => ({
   x: longitude - west + step,
   y: north - latitude + step,

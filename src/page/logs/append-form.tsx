@@ -84,7 +84,7 @@ export function AppendForm({ log }: { readonly log: Log }) {
   );
 }
 
-/** What an append waits for, as far as the page knows. The client repeats it for a minute. */
+/** What an append waits for, as far as the page knows. The client retries the append for a minute. */
 function useWaiting(): string {
   const { silentSince, isLeaderless } = useClusterNow();
   if (silentSince !== null) return "Not confirmed yet: the API does not answer. The page tries again.";

@@ -4,7 +4,7 @@ import { useAnswer } from "../hooks.ts";
 import { useAllows } from "../session.ts";
 import { type Change, ChangeButton, Failure, Time } from "../widgets.tsx";
 
-/** How often the consumers are asked for, ms. It wakes no node. */
+/** How often the consumers are asked for, ms. Asking wakes no node. */
 const everyMs = 5_000;
 
 interface ConsumersProps {
@@ -15,7 +15,7 @@ interface ConsumersProps {
   readonly tail: number;
 }
 
-/** How far the workers of a log are, and which one has the lease; nothing if there are none. */
+/** How far the workers of a log are, and which one has the lease; nothing if the log has no consumers. */
 export function Consumers({ log, earliest, tail }: ConsumersProps) {
   const { value, error, again } = useAnswer(
     (signal) => Array.fromAsync(log.consumers({ consistency: "local", signal })),

@@ -26,23 +26,23 @@ const orders = { name: "By name", size: "Largest first", change: "Last changed f
 
 type Order = keyof typeof orders;
 
-/** How often a page is asked for, ms: less often if the order needs all logs. It wakes no node. */
+/** How often a page is asked for, ms: less often if the order needs all logs. Asking wakes no node. */
 const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
 
 /** A place in the list of logs. */
 interface ListPlace {
   readonly order: Order;
-  /** How the names begin; null: as the token allows. */
+  /** The prefix of the names; null: the token's prefix. */
   readonly prefix: string | null;
   readonly contains: string;
-  /** The cursors of the pages from the second one up to this one. */
+  /** The cursors of all pages up to the current page. The first page has no cursor. */
   readonly cursors: readonly string[];
 }
 
 const start: ListPlace = { order: "name", prefix: null, contains: "", cursors: [] };
 
 interface ListedLog extends LogDescription {
-  /** Records a second since the previous answer; null: there was none. */
+  /** Records a second since the previous answer; null: that answer did not have this log. */
   readonly rate: number | null;
 }
 
@@ -53,7 +53,7 @@ interface LogsAt extends LogsPage {
 
 /** All logs, a page at a time, found by their names, their size or their last change. */
 function LogList() {
-  // The browser keeps the place for the way back from a log.
+  // The browser's history keeps the place, so that Back from a log returns to it.
   const [place, setPlace] = useState<ListPlace>(history.state ?? start);
   const { value, error } = useLogs(place);
   const go = (next: ListPlace): void => {
@@ -228,7 +228,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
     run: async (fields: FormData) => {
       const name = String(fields.get("name")).trim();
       const log = client.log(name);
-      // The limits come second: they would drop records of a log that exists.
+      // The limits are set in a second request, because they would drop records if the log exists.
       if (!(await log.create()).created)
         throw new Error(`There is a log ${name} already. Choose another name.`);
       await log.create({ retention: retentionIn(fields) });
@@ -277,7 +277,7 @@ async function allOf(pageAt: (cursor?: string) => Promise<LogsPage>): Promise<Lo
   return { ...page, logs };
 }
 
-/** The page that begins with log number `start` in this order. Its cursor is the number of the next one. */
+/** The page that begins at position `start` in this order. Its cursor is the position at which the next page begins. */
 function sorted({ logs, prefix }: LogsPage, order: "size" | "change", start: number): LogsPage {
   const rankOf = ({ bytes, timestamp }: LogDescription): number => (order === "size" ? bytes : timestamp);
   const end = start + pageSize;

@@ -13,10 +13,10 @@ interface RecordItemProps {
   readonly isOpen: boolean;
 }
 
-/** A record: a line that opens. */
+/** A record as one line, which opens to show the whole record. */
 export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst);
-  // Hundreds of records are shown, and change only with the setting.
+  // Hundreds of records are shown, so each one is drawn again only when it is opened or closed.
   return useMemo(() => {
     const date = new Date(record.timestamp);
     return (
@@ -95,7 +95,7 @@ function save({ seq, json, data, bytes }: LogRecord): void {
   URL.revokeObjectURL(link.href);
 }
 
-/** The time of day; for another day than today also the date. */
+/** The time of day, with the date unless it is today. */
 function clockOf(date: Date): string {
   const two = (part: number): string => String(part).padStart(2, "0");
   const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(":");

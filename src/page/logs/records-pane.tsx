@@ -131,7 +131,7 @@ function emptyText(reading: Reading, { earliest, tail }: LogDescription, filter:
   return reading.isLoaded && reading.kind === "page" ? "There is no record from there on." : "";
 }
 
-/** Goes to a record by its number, or to the first one since a time. */
+/** Goes to a record by its number, or to the first record since a given time. */
 function GoTo({ go }: { readonly go: (from: Position) => void }) {
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
@@ -170,12 +170,12 @@ function placeIn(text: string): Position | null {
 const pageSize = 100;
 /** The most live records and characters that are kept. The last record always stays. */
 const live = { records: 250, characters: 16_777_216 };
-/** About how many stored bytes a live log begins with. */
+/** About how many stored bytes are loaded when the person begins to follow a log. */
 const beginBytes = 2_097_152;
 /** How long live records are collected before they appear, ms. */
 const flushMs = 200;
 
-/** What is shown: the end of the log as it grows, that end as it was, or a page of an earlier place. */
+/** What is shown: the end of the log as it grows, that end while it is paused, or a page at another place. */
 type Place = { readonly kind: "live" | "paused" } | PagePlace;
 
 interface PagePlace {
@@ -237,7 +237,7 @@ export function useRecords(log: Log, description: LogDescription): Reading {
   };
 }
 
-/** How many of its last records a live log begins with: fewer if they are large. */
+/** How many of the last records are loaded when the person begins to follow a log: fewer if they are large. */
 function firstCount({ bytes, earliest, tail }: LogDescription): number {
   const average = bytes / Math.max(1, tail - earliest);
   return Math.ceil(Math.min(pageSize, beginBytes / Math.max(1, average)));
@@ -280,7 +280,7 @@ async function readPlace(
   const range = until === undefined ? {} : { until };
   const options = { limit: pageSize, consistency: "local", signal, ...range } as const;
   const page = await log.page({ ...options, from }).catch((error) => {
-    // The place is gone: the records that follow it are the nearest.
+    // These records are trimmed, so show the earliest ones that remain.
     if (isProblem(error, "trimmed")) return log.page(options);
     throw error;
   });

@@ -121,7 +121,7 @@ function optionsFor(
   };
 }
 
-/** The times of a plot, s since the epoch. Without values, both are null. */
+/** The times of a plot, s since the epoch. If the plot has no values, `min` and `max` are null. */
 function spanOf(min: number | null, max: number | null): [number, number] {
   const end = max ?? Date.now() / 1_000;
   return [Math.min(min ?? end, end - shortestS), end];

@@ -62,7 +62,7 @@ interface Range {
   readonly count: number;
 }
 
-/** The buckets of all nodes together, by rising bound. Each includes the ones before it. */
+/** The buckets of all nodes together, by rising bound. Each count includes the lower buckets. */
 function grownRanges(name: string, before: Reading, now: Reading): readonly Range[] {
   const counts = new Map<string, number>();
   for (const { labels, value } of now.of(name)) {

@@ -6,7 +6,7 @@ import { measures, Reading, type Values } from "./measures.ts";
 
 const samplesSeen: Histories<Reading, readonly Sample[]> = new WeakMap();
 
-/** How often the nodes are asked for their numbers, ms. That wakes none of them. */
+/** How often the nodes are asked for their numbers, ms. Asking wakes no node. */
 const everyMs = 1_000;
 
 /** The work of the cluster, as it happens. */
@@ -49,7 +49,7 @@ interface Sample {
 
 /** How long samples are kept, s. */
 const spanS = 300;
-/** After a longer time without an answer the lines have a gap, ms. A node that hangs delays an answer by 5 s. */
+/** If no answer comes for longer than this, the lines have a gap, ms. A node that hangs delays an answer by 5 s. */
 const gapMs = 10_000;
 
 /** Adds what has happened between two answers of `GET /metrics`. */

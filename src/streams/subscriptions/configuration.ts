@@ -8,7 +8,7 @@ import type { Ack, SubscriptionConfiguration } from "./state.ts";
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };
 const descriptionLengthMax = 1_024;
 
-/** The most streams of one subscription. It is one document with its cursors, and must fit into one entry. */
+/** The most streams of one subscription. A subscription with its cursors is one document, which must fit into one entry. */
 export const LINKS_MAX = 3_000;
 
 /** The most subscriptions of one tenant. */
@@ -16,7 +16,7 @@ export const SUBSCRIPTIONS_MAX = 1_000;
 
 /**
  * The most links in all subscriptions of one tenant. One object holds the subscriptions of all tenants in memory, and no tenant
- * may fill it alone.
+ * may fill that memory alone.
  */
 export const PREFIX_LINKS_MAX = 100_000;
 
@@ -163,8 +163,8 @@ function isPathPattern(pattern: string): boolean {
 }
 
 /**
- * Whether a stream's path matches a pattern (Durable Streams §6.2): `*` is one segment, `**` zero or more, any other
- * segment itself. After a mismatch only the last `**` takes one more segment, so no pattern takes long.
+ * Whether a stream's path matches a pattern (Durable Streams §6.2): `*` is one segment, `**` zero or more, and any other segment
+ * matches itself. After a mismatch only the last `**` takes one more segment, so no pattern takes long.
  */
 export function matchesGlob(pattern: string, path: string): boolean {
   const wanted = pattern.split("/");

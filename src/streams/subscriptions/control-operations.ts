@@ -117,8 +117,8 @@ export class Control {
   }
 
   /**
-   * The first links of a creation with `acks`. The acknowledged streams come first. Other matches that find no room are left to
-   * later looks.
+   * The first links of a creation with `acks`. The acknowledged streams come first. Other matching streams that do not fit are
+   * left for later looks.
    */
   async #begun(operation: Creation, acks: readonly Ack[]) {
     const { configuration } = operation;

@@ -131,9 +131,8 @@ export function parsed<T extends z.ZodType>(schema: T, value: unknown, where: st
 }
 
 /**
- * Checks that the request's token allows `action` on all of these streams; for a pattern, on all streams with its prefix.
- * Without targets, it must allow the action on some streams. Throws the problems `unauthorized`, `forbidden` and
- * `misconfigured`.
+ * Checks that the request's token allows `action` on all of these streams; for a pattern, on all streams with its prefix. Without
+ * targets, the token must allow the action on some streams. Throws the problems `unauthorized`, `forbidden` and `misconfigured`.
  */
 export async function authorizeTargets(
   c: Context<AppEnv>,
@@ -188,10 +187,10 @@ function assertAllAllowed(
   for (const target of [grant.prefix, ...targets]) assertAllowed(grant, action, clusterNameIn(c), target);
 }
 
-/** How long an isolate keeps a cluster's keys, ms. For this long it may not know a new key. */
+/** How long an isolate keeps a cluster's keys, ms. During this time the isolate may not know of a new key. */
 const keptMs = 60_000;
 
-/** How soon a cluster that had no secret is asked again, ms: a worker may have claimed since. */
+/** How soon a cluster that had no secret is asked again, ms: a worker may have claimed a wake since then. */
 const noSecretMs = 1_000;
 
 /** The problems of a cluster that is not there. */

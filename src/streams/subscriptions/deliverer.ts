@@ -29,7 +29,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   readonly #alarm: Alarm;
   #subscriptions: Subscriptions | null = null;
   #isRinging = false;
-  /** Whether this instance has asked for an alarm since the last one began. */
+  /** Whether this instance has asked for an alarm since the last alarm began to run. */
   #hasArmed = false;
 
   constructor(ctx: DurableObjectState, env: Env) {
@@ -47,8 +47,8 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   }
 
   /**
-   * The platform gives up on an alarm after six retries, as during a limit of the account. Then only a request can start the
-   * work again.
+   * The platform gives up on an alarm after six retries, as during a limit of the account. After that, only a request can start
+   * the work again.
    */
   async #replaceLostAlarm(): Promise<void> {
     if (this.#isRinging || this.ctx.storage.kv.get(ARMED) === undefined) return;
@@ -58,8 +58,8 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   }
 
   /**
-   * Deletes the data. The alarm goes with it and never before it, because only the alarm comes back for leftover data. Work
-   * that is still under way may set the alarm once more, which then finds that the cluster is deleted.
+   * Deletes the data. The alarm is deleted with the data, never earlier, because only the alarm would remove leftover data. Work
+   * that is still under way may set the alarm once more. That alarm then finds that the cluster is deleted.
    */
   async #forget(): Promise<Response> {
     this.#subscriptions = null;

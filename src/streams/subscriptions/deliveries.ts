@@ -22,10 +22,10 @@ const deliveryMsMax = 45_000;
 /** The pause after an error, ms. Most likely the cluster has no leader. */
 const againMs = 1_000;
 
-/** The most webhook calls at the same time. The platform would queue a seventh one itself, while its time limit runs. */
+/** The most webhook calls at the same time. The platform would queue a seventh call, and that call's time limit would run. */
 const callsMax = 6;
 
-/** The most calls for subscriptions whose last attempt failed. They are likely to hang again, so the other half stays free. */
+/** The most calls for subscriptions whose last attempt failed. They may hang again, so they get only half of `callsMax`. */
 const failingCallsMax = 3;
 
 /** The most calls to one host. A host that hangs must not get all connections. */
@@ -58,8 +58,8 @@ export class Deliveries {
   }
 
   /**
-   * Does what is due for one subscription, and makes sure that the rest is done later. If its turn is taken, the look gets in
-   * line and this returns at once: no other alarm rings while an alarm waits.
+   * Does what is due for one subscription, and makes sure that the rest is done later. If another step of the subscription is
+   * running, the look is queued and this method returns at once, because no other alarm rings while an alarm waits.
    */
   async settle(known: KnownSubscription): Promise<void> {
     const now = this.#around.now();
@@ -105,7 +105,7 @@ export class Deliveries {
     }
   }
 
-  /** A quick check of only the changed streams. If some streams had no room, any change counts: a deletion may have made room. */
+  /** A quick check of only the changed streams. If the subscription lacks room, any change counts: a deletion may make room. */
   async #mayHaveWork(subscription: Subscription, news: ChangedLogs): Promise<boolean> {
     if (news === "all" || (subscription.lacksRoom && news.size > 0)) return true;
     return news.size > 0 && this.#parts.streams.havePending(subscription, news);
@@ -135,7 +135,7 @@ export class Deliveries {
     );
   }
 
-  /** Whether a call to the webhook would pass one of its bounds. Then the subscription waits for another call to end. */
+  /** Whether a call to the webhook would exceed one of its bounds. If so, queues the subscription until another call ends. */
   mustQueue(known: KnownSubscription): boolean {
     known.isQueued = !this.#mayCall(known);
     if (!known.isQueued) return false;
@@ -144,7 +144,7 @@ export class Deliveries {
     return true;
   }
 
-  /** Gives its turn to the next subscription that waits for a call, and may have one now. */
+  /** Sets the alarm for the next queued subscription whose bounds allow a call now. */
   callNext(): void {
     for (const known of this.#queue) {
       if (!this.#mayCall(known)) continue;
@@ -210,7 +210,7 @@ function boundsOf({ host, tenant, stored }: KnownSubscription): readonly Bound[]
   ];
   if (tenant !== "") bounds.push([`tenant ${tenant}`, callsPerTenantMax]);
   if (stored.subscription.retry === null) return bounds;
-  // One tenant's failing subscriptions leave a place to its others, and to the retries of other tenants.
+  // A tenant's failing subscriptions leave one call free for its other subscriptions, and for the retries of other tenants.
   if (tenant !== "") bounds.push([`failing ${tenant}`, failingCallsMax - 1]);
   return [...bounds, ["failing", failingCallsMax]];
 }
@@ -221,8 +221,8 @@ export const isOfDeletedCluster = (error: unknown): boolean =>
 
 /**
  * Appends the wake in flight to its wake stream (Durable Streams §7.2), exactly once, however often it is tried. A subscription
- * is a producer and each generation is an epoch, so an older generation is refused after a newer one. The append fails while
- * the stream does not exist, is closed, or would pass a limit of its tenant.
+ * is a producer and each generation is an epoch, so an older generation is refused after a newer one. The append fails while the
+ * stream does not exist, is closed, or would exceed a limit of its tenant.
  */
 async function appendWakeEvent(backing: Backing, subscription: Subscription): Promise<DeliveryResult> {
   const { id, prefix: tenant, limits, incarnation, generation, wake, configuration } = subscription;

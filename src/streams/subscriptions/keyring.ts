@@ -7,7 +7,7 @@ import type { RegistryParts } from "./registry.ts";
 export interface CallerKeys {
   /** The signing key comes first. There are none before the first webhook. */
   readonly published: readonly z.infer<typeof publicKeyOutput>[];
-  /** Signs the tokens of workers; null before the first one. */
+  /** Signs the tokens of workers; null until it is first needed. */
   readonly secret: string | null;
 }
 
@@ -79,8 +79,8 @@ export class Keyring {
 export const KEY_LIFE_MS = 90 * 86_400_000;
 
 /**
- * How long a key is published before it signs, and after it has signed, ms. Afterwards no verifier still has a key set without
- * the new key, or accepts a signature as old as the last ones of the retired key (Durable Streams §6.5, §7.1).
+ * How long a key is published before it signs, and after it has signed, ms. After this time, every verifier's key set has the new
+ * key, and the retired key's last signatures are too old to be accepted (Durable Streams §6.5, §7.1).
  */
 export const KEY_OVERLAP_MS = 86_400_000;
 
@@ -101,7 +101,7 @@ function isStepDue({ next, since }: KeyRing, now: number): boolean {
   return now >= since + (next === null ? KEY_LIFE_MS : KEY_OVERLAP_MS);
 }
 
-/** The ring after the next step. `made` is a new key, for a step that needs one; null: there is no ring yet. */
+/** The ring after the next step. `ring` is null if there is no ring yet. `made` is a new key, for a step that needs one. */
 function turned(ring: KeyRing | null, made: PrivateKey, now: number): KeyRing {
   if (ring === null) return { since: now, active: made, next: null, retired: null };
   const { active, next } = ring;

@@ -6,7 +6,7 @@ import { dueAt } from "./wake-transitions.ts";
 /** Streams that may have unchecked records; "all": any stream may. */
 export type ChangedLogs = ReadonlySet<string> | "all";
 
-/** The most changed streams that are remembered. Beyond that, the news is "all". */
+/** The most changed streams that are remembered. With more, `news` becomes "all". */
 const newsMax = 1_000;
 
 /** One subscription in the memory of the deliverer. Everything but `stored` can be lost without harm. */
@@ -17,13 +17,16 @@ export class KnownSubscription {
   deliveringUntil: number | null = null;
   /** Whether it waits for another call to a webhook to end. */
   isQueued = false;
-  /** The wake that has waited in that queue, until its call begins. Its lease does not run meanwhile. */
+  /** The id of the wake that has been queued, kept until its call begins. Its lease does not run meanwhile. */
   queuedWakeId: string | null = null;
-  /** Whether a look is under way that the alarm did not wait for, because the turn was taken. That look may hold the news. */
+  /**
+   * Whether a look is under way that the alarm did not wait for, because another step of this subscription was running. That look
+   * may have taken the news.
+   */
   hasLateLook = false;
   /**
-   * The order among due subscriptions, lowest first: the time when an alarm last took this one up. A new instance may have to
-   * look at all subscriptions, and begins with the ones that it has news for.
+   * The order among due subscriptions, lowest first: the time when an alarm last processed this subscription. A new instance may
+   * have to look at all subscriptions, and begins with the subscriptions that have news.
    */
   rank = 0;
   #stored: Stored;
@@ -65,14 +68,14 @@ export class KnownSubscription {
   }
 
   /**
-   * Whether the subscription is idle, without news, and likely to stay so. A busy one would enter and leave the note `Checked`
-   * with each append.
+   * Whether the subscription is idle, without news, and likely to stay so. A busy subscription would enter and leave the note
+   * `Checked` with each append.
    */
   get isQuiet(): boolean {
     return this.#stored.subscription.wake === null && !this.hasNews && !this.hasLateLook && !this.#isBusy;
   }
 
-  /** Takes the news, to check them. */
+  /** Returns the news and clears it. The caller must check it. */
   takeNews(): ChangedLogs {
     const news = this.#news;
     this.#news = new Set();
@@ -130,19 +133,18 @@ interface Notes {
   noted(name: "checked"): string | null;
 }
 
-/** The most versions in the note, which is one row. A new instance looks at all further subscriptions. */
+/** The most versions in the note, which is one row. A new instance looks at the subscriptions that did not fit. */
 const versionsMax = 50_000;
 
 /**
- * The note of the subscriptions that are idle and have no unchecked news, so that a new instance need not look at their streams
- * (decision 9). It lists their versions. A version is the index of a write, so each write takes its subscription out of the
- * note.
+ * A stored note that lists the versions of the subscriptions that are idle and have no unchecked news. A new instance need not
+ * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the note.
  */
 export class Checked {
   readonly #around: Notes;
   /** What the note says now. */
   #versions: ReadonlySet<number>;
-  /** The versions that the previous instance has checked, until the subscriptions are read. */
+  /** The versions that the previous instance has checked. They are kept until the subscriptions are read. */
   #inherited: ReadonlySet<number>;
 
   constructor(around: Notes) {
@@ -177,7 +179,9 @@ export class Checked {
     if (dropped.size > 0) this.#write([...this.#versions].filter((version) => !dropped.has(version)));
   }
 
-  /** Rewrites the note from all subscriptions. No look may be under way, because a look holds the news that it checks. */
+  /**
+   * Rewrites the note from all subscriptions. No look may be under way, because a look takes the news out of its subscription.
+   */
   renew(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);
     this.#write(versions.slice(0, versionsMax));

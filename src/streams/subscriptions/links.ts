@@ -7,7 +7,7 @@ export interface StreamEnds {
   readonly log: number;
   /** Where this life began. */
   readonly start: number;
-  /** Where its news begins: after the records that were restored. */
+  /** Where its new records begin: restored records do not count as new. */
   readonly fresh: number;
   readonly earliest: number;
   readonly tail: number;
@@ -20,7 +20,7 @@ export type EndsByPath = ReadonlyMap<string, StreamEnds>;
 export interface Look {
   /** The ends of its links and of `found`. */
   readonly ends: EndsByPath;
-  /** Unlinked streams that its pattern matches, as far as they were looked up. */
+  /** The unlinked streams that were looked up and that its pattern matches. */
   readonly found: readonly string[];
   /** Whether all streams that the pattern matches were looked up. */
   readonly isWhole: boolean;
@@ -65,8 +65,8 @@ export function unlinked(subscription: Subscription, path: string): Subscription
 }
 
 /**
- * Links the streams that were found to have records, from their beginning, because they are news. Deleted streams lose
- * links that were not made by name. Streams without room are left out, and that is noted.
+ * Links the streams in `look.found` that have records, from their beginning, because these records are new. A deleted stream is
+ * unlinked, unless it was linked by name. Streams that do not fit are left out, and `lacksRoom` is set.
  */
 export function relinked(subscription: Subscription, look: Look): Subscription {
   const { ends, found, isWhole, linksMax } = look;
@@ -82,7 +82,7 @@ export function relinked(subscription: Subscription, look: Look): Subscription {
   return { ...subscription, links, lacksRoom: fresh.length > room || (subscription.lacksRoom && !isWhole) };
 }
 
-/** Whether there is room now for streams that had none. */
+/** Whether streams were left out for lack of room, and there is room now. */
 export function hasRoomAgain(subscription: Subscription, { ends, linksMax }: Look): boolean {
   return subscription.lacksRoom && kept(subscription, ends).length < linksMax;
 }
@@ -118,14 +118,14 @@ export function hasUntold(links: readonly Link[], ends: EndsByPath): boolean {
   });
 }
 
-/** Whether the cursor is in an earlier life of the stream. A fork may begin at positions that its name had before. */
+/** Whether the cursor is in an earlier life of the stream. A fork may reuse positions of an earlier stream with its name. */
 export function isOfEarlierLife({ log }: Link, ends: StreamEnds): boolean {
   return log !== null && log !== ends.log;
 }
 
 /**
- * Moves a link into the current life of its stream. If it comes from an earlier life, or from before the stream existed, all
- * new records are pending.
+ * Moves a link into the current life of its stream. If the link comes from an earlier life, or from before the stream existed,
+ * all new records are pending.
  */
 function inPresentLife(link: Link, ends: StreamEnds | undefined): Link {
   if (ends === undefined || link.log === ends.log) return link;

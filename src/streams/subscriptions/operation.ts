@@ -19,14 +19,17 @@ export type PaidOperation = Operation & {
   readonly payer: string;
 };
 
-/** An operation that a late copy of an older one could undo. */
+/** An operation that could be undone by a late copy of an older operation. */
 export type Change = (
   | Creation
   | { readonly kind: "delete"; readonly id: string }
   | { readonly kind: "link"; readonly id: string; readonly paths: readonly string[] }
   | { readonly kind: "unlink"; readonly id: string; readonly path: string }
 ) & {
-  /** When its request began, at the earliest, ms since the epoch on the deliverer's clock. By default: when it arrives. */
+  /**
+   * The earliest time at which its request can have begun, ms since the epoch on the deliverer's clock. By default: when it
+   * arrives.
+   */
   readonly beganAt?: number;
 };
 
@@ -43,7 +46,9 @@ export interface Creation {
   readonly limits?: Limits | undefined;
   readonly configuration: SubscriptionConfiguration;
   readonly streamRoot: string;
-  /** What is done already; all other records are pending. Null or absent: it begins at the ends of its streams. */
+  /**
+   * What is processed already; all other records are pending. Null or absent: the subscription begins at the ends of its streams.
+   */
   readonly acks?: readonly Ack[] | null;
 }
 

@@ -11,12 +11,12 @@ import type { Transition } from "./worker-transitions.ts";
 /** How often a change is tried again if another writer was faster. */
 export const attemptsMax = 10;
 
-/** When an alarm must check again, in case this object is lost during a write, ms: longer than a write may take. */
+/** The delay of the alarm that checks whether this object was lost during a write, ms. It is longer than a write may take. */
 const safetyMs = 60_000;
 
 /**
- * The longest pause for a tenant's share, ms. An object without events for longer loses its memory, and would begin the same
- * work again.
+ * The longest pause for a tenant's share, ms. In a longer pause without events, the object would lose its memory, and begin the
+ * same work again.
  */
 const pausedMsMax = 2_000;
 
@@ -35,8 +35,8 @@ export interface RegistryParts {
 }
 
 /**
- * What the object stores itself, beside its alarm: the delays, owners and checked versions of the subscriptions as JSON, their
- * keys, and when one was last changed.
+ * What the object stores itself, in addition to its alarm: the delays, owners and checked versions of the subscriptions as JSON,
+ * their keys, and when a subscription was last changed.
  */
 export type Note = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
 
@@ -99,8 +99,8 @@ export class Registry {
   }
 
   /**
-   * All subscriptions but one, as they are after the writes under way. Without these, many concurrent creations would all find
-   * room.
+   * All subscriptions except `id`, as they will be after the writes under way. If these writes did not count, many concurrent
+   * creations would all find room.
    */
   others(id: string): readonly Subscription[] {
     const all = [...this.all().map(({ stored }) => stored.subscription), ...this.#unwritten];
@@ -118,7 +118,7 @@ export class Registry {
     return this.#known.get(id) ?? null;
   }
 
-  /** Takes a step, after applying all expired leases. Null if there is no such subscription. */
+  /** Runs a step, after ending the wake if its lease has expired. Null if there is no such subscription. */
   async change(id: string, step: Step): Promise<Transition | null> {
     const known = this.find(id);
     return known === null ? null : this.#turns.run(known, () => this.#change(id, step));
@@ -173,7 +173,7 @@ export class Registry {
     throw busy();
   }
 
-  /** Makes sure that an alarm checks on the write under way, because an alarm that has rung is not set any more. */
+  /** Sets the alarm that checks on a write under way. It must be set again whenever an alarm has rung. */
   guard(): void {
     if (this.#writing > 0) this.#around.arm(this.#around.now() + safetyMs);
   }
@@ -181,7 +181,7 @@ export class Registry {
   /** Makes sure that due work of this subscription is done, once its tenant's share allows it. */
   arm(known: KnownSubscription): void {
     this.#checked.dropWithNews([known]);
-    // A late look does the work that is due. Until it ends, the alarm is only for the case that this object is lost.
+    // A late look does the work that is due. Until the look ends, the alarm is only needed if this object is lost.
     const at = known.hasLateLook ? this.#around.now() + pausedMsMax : known.nextAt();
     const waitMs = Math.min(pausedMsMax, this.#pace.waitMs(known.tenant));
     if (at !== null) this.#around.arm(waitMs === 0 ? at : Math.max(at, this.#around.now() + waitMs));
@@ -212,8 +212,8 @@ export class Registry {
   }
 
   /**
-   * Runs a write under an alarm. If this instance is lost right after the write, only the alarm knows that work follows from
-   * it.
+   * Sets the alarm, and runs a write. If this instance is lost right after the write, only that alarm starts the work that
+   * follows from the write.
    */
   async #guarded<T>(write: () => Promise<T>): Promise<T> {
     this.#writing += 1;
@@ -235,7 +235,7 @@ export class Registry {
     const ids = new Set(there.map(({ subscription }) => subscription.id));
     for (const known of before) if (!ids.has(known.id)) this.#forget(known);
     for (const stored of there) this.#learn(stored);
-    // No report says that other subscriptions have made room.
+    // No news arrives when other subscriptions make room, so check for that here.
     for (const known of this.all()) if (this.#hasGainedRoom(known.stored.subscription)) known.addNews("all");
     this.#checked.loaded();
     this.#note();
@@ -256,7 +256,7 @@ export class Registry {
     if (owners !== this.owners) this.#around.note("owners", owners);
   }
 
-  /** Makes the registry read everything again, at the latest by the alarm that checks on the write. */
+  /** Makes the registry read everything again, at the latest when the alarm of `guard` rings. */
   #unload(): void {
     this.#loading = null;
     this.#isLoaded = false;
@@ -322,7 +322,7 @@ function weightOf(subscription: Subscription): number {
   return weight;
 }
 
-/** How many delayed subscriptions are named, so that the metrics of a thousand stay small. */
+/** How many delayed subscriptions are named, so that the metrics stay small even with a thousand subscriptions. */
 const namedMax = 10;
 
 /** The subscriptions that wait for a worker, fail, or have stopped. */

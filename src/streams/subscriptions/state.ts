@@ -30,7 +30,7 @@ export interface Subscription {
   /** The URL of the stream root, as the creator reached it. Callbacks go below it. */
   readonly streamRoot: string;
   readonly links: readonly Link[];
-  /** The pattern matches streams with records that have no room among the links, and so cause no wakes. */
+  /** Some matching streams with records do not fit among the links. These streams cause no wakes. */
   readonly lacksRoom: boolean;
   /** Counts wakes (§7.3). */
   readonly generation: number;

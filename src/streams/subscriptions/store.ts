@@ -82,9 +82,9 @@ export class Documents {
   }
 
   /**
-   * Sets a document, or removes it with null, if its version is the expected one (0: there is none). Returns its new
-   * version, 0 if it is removed; null if another writer was faster. No two values may be equal, because if the answer
-   * is lost, the value shows whether it was written. Throws the problem `outcome-unknown` if it can't tell.
+   * Sets a document, or removes it with null, if its version is the expected one (0: there is none). Returns its new version, 0
+   * if it is removed; null if another writer was faster. Each value must be unique: if the answer is lost, the stored value shows
+   * whether the write happened. Throws the problem `outcome-unknown` if it can't tell.
    */
   async put(key: string, value: Uint8Array | null, expectedVersion: number): Promise<number | null> {
     const command = { kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
@@ -126,7 +126,7 @@ export class Documents {
     }
   }
 
-  /** The result for `put` if this value was written before; null if it is not there. */
+  /** The result for `put` if this value was written before; null if this value is not stored. */
   async #found({ key, value }: DocumentCommand): Promise<number | null> {
     const document = await this.get(key);
     if (document === null || value === null) return document === value ? 0 : null;
@@ -159,7 +159,7 @@ export interface Backing {
   query<Q extends Query>(query: Q): Promise<ResultOf<Q>>;
 }
 
-/** The cluster with this name. `begin` begins the call of each request. */
+/** The cluster with this name. `begin` makes a new `Call` for each request. */
 export function backingOf(api: Api, name: string, begin: () => Call): Backing {
   const visit = async (): Promise<Visit> => {
     const call = begin();

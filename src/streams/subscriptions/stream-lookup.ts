@@ -23,7 +23,7 @@ export class StreamLookup {
   }
 
   /**
-   * The bounds of these streams. `tenant` pays for each, also if it does not exist. Reading them does not renew a time to live.
+   * The bounds of these streams. `tenant` pays for each stream, even a missing one. Reading them does not renew a time to live.
    */
   async ends(tenant: string, paths: readonly string[]): Promise<EndsByPath> {
     this.#pace.charge(tenant, paths.length * costMs.row);
@@ -68,8 +68,8 @@ export class StreamLookup {
   }
 
   /**
-   * Looks at the linked streams and at the unlinked streams in `news`. It looks at every match of the pattern if `news` is
-   * "all", or if there is room again for streams that had none.
+   * Looks at the linked streams and at the unlinked streams in `news`. It looks at every match of the pattern if `news` is "all",
+   * or if streams were left out for lack of room and there is room again.
    */
   async look(subscription: Subscription, news: ChangedLogs, payer = subscription.prefix): Promise<Look> {
     const look = await this.#look(subscription, news, payer);

@@ -28,7 +28,7 @@ import { Workers } from "./worker-operations.ts";
  */
 const settledMax = 32;
 
-/** How far a tenant may be beyond its share, ms. After that its paths are no longer matched. */
+/** How far a tenant may be beyond its share, ms. A tenant with a larger debt does not get its changed paths matched. */
 const debtMsMax = 100;
 
 /** How many changed streams are remembered until the subscriptions are read. */
@@ -47,8 +47,8 @@ const underWayMax = 100;
 const againMs = 1_000;
 
 /**
- * The subscriptions of one cluster (Durable Streams §6, §7), served and delivered by one object. It may be lost at any moment,
- * because the state is replicated, and all due work follows from the state alone.
+ * The subscriptions of one cluster (Durable Streams §6, §7), served and delivered by one object. The object can be lost at any
+ * moment without harm, because the state is replicated, and all due work follows from the state alone.
  */
 export class Subscriptions {
   readonly #around: RegistryParts;
@@ -59,11 +59,11 @@ export class Subscriptions {
   readonly #workers: Workers;
   readonly #deliveries: Deliveries;
   readonly #keys: Keyring;
-  /** The tenants' shares of wakes. The nodes treat all requests of this object as the owner's, so tenants wait here. */
+  /** The tenants' shares of wakes. Tenants wait here, because the nodes count this object's requests as the owner's. */
   readonly #pace: Pace;
   /**
-   * The tenants' shares of operations. They are separate, because wakes and acknowledgements need each other, so neither may
-   * take all the time.
+   * The tenants' shares of operations. They are separate from the shares of wakes: wakes and acknowledgements need each other, so
+   * neither may use up all the time.
    */
   readonly #operations: Pace;
   /** How many operations are under way, by tenant and subscription. */
@@ -140,8 +140,8 @@ export class Subscriptions {
   }
 
   /**
-   * Runs `body`, unless too many operations of this line are under way. Each tenant has its own lines, so it can't lock out the
-   * owner.
+   * Runs `body`, unless too many operations with the same `line` (tenant and subscription) are under way. Each tenant is counted
+   * separately, so no tenant can lock out the owner.
    */
   async #bounded(line: string, body: () => Promise<OperationReply>): Promise<OperationReply> {
     const count = this.#underWay.get(line) ?? 0;
@@ -163,10 +163,7 @@ export class Subscriptions {
     return this.#operate(operation, payer);
   }
 
-  /**
-   * Waits for the tenant's turn. Rejects with the problem `too-many-requests` if it does not come soon, before the caller gives
-   * up.
-   */
+  /** Waits for the tenant's turn. Rejects with the problem `too-many-requests` after `turnMsMax`, before the caller gives up. */
   #awaitTurn(tenant: string, charge: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const stopTimer = byTimer(turnMsMax, () => {
@@ -227,8 +224,8 @@ export class Subscriptions {
   }
 
   /**
-   * Matches changed paths against a subscription. That work can't wait. A tenant far beyond its share gets a look at all its
-   * streams instead, in its turn.
+   * Matches changed paths against a subscription. The matching can't wait. So it is skipped for a tenant far beyond its share:
+   * all streams of the subscription are checked instead, in the tenant's turn.
    */
   #tell(known: KnownSubscription, paths: readonly string[] | null): void {
     const own = paths?.filter((path) => path.startsWith(known.tenant)) ?? null;
@@ -267,7 +264,7 @@ export class Subscriptions {
       if (taken.size === settledMax) break;
       if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#pace.waitMs(known.tenant) > 0)
         continue;
-      // A wake is two steps: it is written, and then what came of its delivery.
+      // A wake takes two steps: one writes the wake, and one writes the result of its delivery.
       this.#pace.charge(known.tenant, 2 * stepCostMs(known));
       known.rank = now;
       taken.add(known);
@@ -276,7 +273,7 @@ export class Subscriptions {
   }
 
   async #put(operation: Creation): Promise<OperationReply> {
-    // Workers may have learned that there is none, and must know it before the first token.
+    // Creates the secret now. Worker isolates may remember that there is none, and must learn it before the first token.
     this.#keys.secret();
     const isWebhook = operation.configuration.type === "webhook";
     const kid = isWebhook ? (await this.#keys.signing()).kid : null;
@@ -303,29 +300,33 @@ function stepCostMs(known: KnownSubscription | null): number {
 }
 
 /**
- * A change counts as newer than a request if its own request began this much later, ms. The Worker knows the deliverer's clock
- * no more exactly.
+ * One change counts as newer than another only if its request began more than this much later, ms. The Worker does not know the
+ * deliverer's clock more exactly.
  */
 const slackMs = 1_000;
 
 /** How long a change is remembered, ms: far longer than a request is on its way. */
 const rememberedMs = 120_000;
 
-/** The kind of change that each kind would undo. Any kind but `put` is also late after a new creation. */
+/**
+ * The kind of change that each kind would undo. Any change but a `put` is also late if the subscription was created after the
+ * change began.
+ */
 const undoes = { put: "delete", link: "unlink", unlink: "link", delete: null } as const;
 
 /**
  * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the deliverer,
  * while its client sends it again and goes on. It can also hang between the deliverer and the nodes: then the next change waits
- * for it. Links and unlinks are remembered by subscription, not by stream, because one link can name thousands. So a late one
- * may be refused because of another stream. That is safe: nothing is written, and the client can send it again.
+ * for that request. Links and unlinks are remembered by subscription, not by stream, because one link can name thousands. So a
+ * late link or unlink may be refused because of another stream. That is safe: nothing is written, and the client can send it
+ * again.
  */
 class Changes {
   readonly #registry: Registry;
   readonly #around: RegistryParts;
   /** When the requests of the recent changes began, by kind and id, the oldest first. */
   readonly #beganAt = new Map<string, number>();
-  /** Changes up to this time are forgotten, so a request that began before it may be overtaken. */
+  /** Changes up to this time are forgotten. A request that began earlier may have been overtaken by one of them. */
   #forgottenTo: number;
   readonly #turns = new Turns<string>();
 
@@ -362,7 +363,7 @@ class Changes {
     return undone !== null && isNewer(this.#beganAt.get(`${undone} ${id}`) ?? this.#forgottenTo);
   }
 
-  /** A change is as new as its request, however long it has waited for its turn. */
+  /** The time of a change is when its request began, however long the change has waited for its turn. */
   #remember({ kind, id }: Change, beganAt: number): void {
     if (kind === "put" && this.#registry.find(id) !== null) return;
     const key = `${kind} ${id}`;

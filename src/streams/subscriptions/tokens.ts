@@ -4,8 +4,8 @@ import { fenced, refusal, type SubscriptionRefusal } from "./refusal.ts";
 import { type Subscription, type WakeRef, wakeRef } from "./state.ts";
 
 /**
- * The claims of a token, for one wake of one subscription (Durable Streams §12.9). It has no expiry: it is valid while its wake
- * is in flight, which is as long as the lease, however often that is extended.
+ * The claims of a token, for one wake of one subscription (Durable Streams §12.9). The token has no expiry. It is valid while its
+ * wake is in flight: until the lease ends, however often the lease is extended.
  */
 const claims = z.object({
   sub: z.string(),
@@ -20,7 +20,7 @@ const claims = z.object({
 
 type Claims = z.infer<typeof claims>;
 
-/** A token is old this long after the end of its first lease, ms. Few leases are extended for longer. */
+/** A token counts as old once this time has passed since its `until`, ms. Few leases are extended for longer. */
 const oldAfterMs = 600_000;
 
 /** The token for the wake in flight, for the tenant `prefix`. */
@@ -36,14 +36,14 @@ export function mintToken(
 }
 
 /**
- * The tenant whose share pays for requests with this token. Nothing revokes a token, so the old tokens of a tenant have a share
- * of their own, which no prefix names. Otherwise any former worker could always slow its tenant down.
+ * The tenant whose share pays for requests with this token. Nothing revokes a token, so the old tokens of a tenant use a separate
+ * share, under a name that can't be a prefix. Otherwise any former worker could always slow its tenant down.
  */
 export function payerOf({ prefix, until }: Claims, now: number): string {
   return now > until + oldAfterMs ? `${prefix}\0old wakes` : prefix;
 }
 
-/** The claims of a token; null if it is not one of a wake. */
+/** The claims of a token; null if it is not a valid token of a wake. */
 export async function claimsOf(token: string, secret: string): Promise<Claims | null> {
   try {
     return claims.safeParse(await verify(token, secret, "HS256")).data ?? null;

@@ -50,7 +50,7 @@ export function subscriptionUrl({ streamRoot, id }: Subscription): string {
   return `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}`;
 }
 
-/** The streams with their current tails. The tail of a deleted stream is its cursor. */
+/** The streams with their current tails. For a deleted stream, the cursor is given as the tail. */
 export function currentStreams({ links }: Subscription, ends: EndsByPath): StreamInfo[] {
   return links.map((link) => {
     const stream = ends.get(link.path);
@@ -58,7 +58,7 @@ export function currentStreams({ links }: Subscription, ends: EndsByPath): Strea
   });
 }
 
-/** The streams as the wake in flight reports them: `{"done": true}` acknowledges that much, and no more. */
+/** The streams as the wake in flight reports them: `{"done": true}` acknowledges up to these tails, and no further. */
 export function wokenStreams({ links }: Subscription): StreamInfo[] {
   return links.map((link) => streamInfo(link, link.tail, link.tail > link.acked));
 }

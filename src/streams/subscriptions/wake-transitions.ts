@@ -3,13 +3,13 @@ import { allAcked, type EndsByPath, hasUntold, isPending, type Look, relinked, t
 import { type Link, type Retry, type Subscription, type Wake, type WakeRef, wakeRef } from "./state.ts";
 
 /**
- * The subscription as of `now`: a wake ends with its lease (§7.3). Without progress that counts as a failure, so the wakes stop
- * for a worker that takes them and does nothing.
+ * The subscription as of `now`: a wake ends with its lease (§7.3). If no cursor has moved, that end counts as a failure. So the
+ * wakes stop if a worker takes them and does nothing.
  */
 export function expired(subscription: Subscription, now: number, random: number): Subscription {
   const { wake, retry, configuration } = subscription;
   if (wake === null || wake.lease === null) return subscription;
-  // After a failed delivery, the lease begins with the next one.
+  // After a failed delivery, the lease begins with the next delivery.
   const pauseMs = isHeldBack(subscription, now) ? (retry?.nextAttemptAt ?? now) - now : 0;
   if (isInForce({ ...wake.lease, ms: pauseMs + configuration.leaseTtlMs }, now)) return subscription;
   const failure = wake.isDelivered ? "wake" : "delivery";
@@ -64,7 +64,7 @@ export function firstPending(links: readonly Link[], ends: EndsByPath): string |
   return links.find((link) => isPending(link, ends.get(link.path)))?.path ?? null;
 }
 
-/** Whether the next delivery must wait, because the last one or the last wake failed. */
+/** Whether the next delivery must wait, because the last delivery or the last wake failed. */
 export function isHeldBack({ retry }: Subscription, now: number): boolean {
   return retry !== null && isInForce({ until: retry.nextAttemptAt, ms: pauseMsMax }, now);
 }
@@ -101,7 +101,7 @@ export function finished(subscription: Subscription, ref: WakeRef): Subscription
 
 /**
  * The wake was not delivered. It stays in flight, and its lease lasts until some time after the next attempt. After too many
- * failures it is given up.
+ * failures the wake is given up.
  */
 export function failed(subscription: Subscription, ref: WakeRef, now: number, random: number): Subscription {
   const { wake, configuration } = subscription;
@@ -129,10 +129,10 @@ const longDelayMsMax = 3_600_000;
 /** The longest pause with its jitter, ms. */
 const pauseMsMax = longDelayMsMax * (1 + jitter);
 
-/** After this many wakes in a row without progress, only new records wake. That is after about ten minutes. */
+/** After this many wakes in a row without progress, only new records cause a wake. They take about ten minutes. */
 const idleWakesMax = 10;
 
-/** After this many failures of any kind in a row, only new records wake. That is after about two days. */
+/** After this many failures of any kind in a row, only new records cause a wake. They take about two days. */
 const attemptsMax = 100;
 
 /** `delivery`: a delivery failed. `wake`: a wake was delivered, and ended without progress. */
@@ -157,13 +157,14 @@ export function backoffMs(failures: number, lastedMs: number, random: number): n
 }
 
 /**
- * The retry state after a successful delivery. That clears failed deliveries, but only progress clears wakes without progress.
+ * The retry state after a successful delivery. The state is cleared, unless it counts wakes without progress: only progress
+ * clears these.
  */
 export function afterDelivery(retry: Retry | null): Retry | null {
   return retry !== null && retry.idleWakes > 0 ? retry : null;
 }
 
-/** Whether there were too many failures. Then only records that no wake has reported may wake again. */
+/** Whether there were too many failures. If so, only records that no wake has reported may cause a new wake. */
 export function isStopped(retry: Retry | null): boolean {
   return retry !== null && (retry.idleWakes >= idleWakesMax || retry.attempts >= attemptsMax);
 }

@@ -16,7 +16,7 @@ const timeoutMsMax = 30_000;
 const answerBytesMax = 65_536;
 
 /**
- * Calls a webhook with the wake in flight (Durable Streams §7.1). It may take as long as its lease. Redirections are
+ * Calls a webhook with the wake in flight (Durable Streams §7.1). The call may take as long as the wake's lease. Redirections are
  * not followed, because their address was not checked.
  */
 export async function callWebhook(
@@ -47,10 +47,7 @@ export async function callWebhook(
   }
 }
 
-/**
- * The body of a call. The signature covers it, and it names the subscription and the address, so it can't be replayed
- * elsewhere.
- */
+/** The body of a call. The signed body names the subscription and the address, so the call can't be replayed elsewhere. */
 function notification(
   subscription: Subscription,
   webhookUrl: string,
@@ -112,7 +109,7 @@ function isDevelopmentHost(host: string): boolean {
   return host === "localhost" || /^127\.0\.0\.[0-9]{1,3}$/.test(host);
 }
 
-/** IPv4 addresses inside IPv6 addresses are not plain unicast addresses, or lie outside of the assigned range. */
+/** An IPv6 address that wraps an IPv4 address is refused too: it is not plain unicast, or is outside the assigned range. */
 function isPublicAddress(text: string): boolean {
   const address = ipaddr.parse(text);
   const isGivenOut = address instanceof ipaddr.IPv4 || address.match(globalUnicast);

@@ -86,7 +86,7 @@ export class Workers {
   }
 
   /**
-   * Looks at the linked streams, and at streams with news that are not linked yet. They stay news until the subscription is
+   * Looks at the linked streams, and at streams with news that are not linked yet. The news is kept until the subscription is
    * idle again.
    */
   #lookAll(subscription: Subscription, payer: string): Promise<Look> {

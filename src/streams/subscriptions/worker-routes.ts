@@ -23,7 +23,7 @@ import { claimsOf, payerOf } from "./tokens.ts";
 /** The routes of workers (Durable Streams §7). All but the claim need the token of the wake. */
 export function workerRoutes(routes: Routes, api: Api, known: KnownKeys): void {
   serveControl(routes, claimRoute, async (c) => {
-    // Whoever ends a wake decides that its work is done, as with a consumer.
+    // A claim needs `append`, like moving a consumer: whoever ends a wake decides that its work is done.
     const id = await authorizeSubscription(c, api, "append");
     const { worker } = await jsonBody(c, claimInput);
     return operate(c, api, { kind: "claim", id, worker });
@@ -52,8 +52,9 @@ interface Bearer {
 }
 
 /**
- * Checks that a request has a token of the subscription in its path, before its body is read. Any other request gets the same
- * answer, whatever exists, and wakes nothing. The deliverer decides whether the token's wake is still in flight.
+ * Checks that a request has a token of the subscription in its path, before its body is read. All other requests get the same
+ * answer, whether or not the subscription exists, and wake nothing. The deliverer decides whether the token's wake is still in
+ * flight.
  */
 async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise<Bearer> {
   assertConfigured(c.env);

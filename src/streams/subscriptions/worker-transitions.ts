@@ -20,7 +20,7 @@ export interface Progress {
   readonly isAll: boolean;
 }
 
-/** What a step needs beside the state, to begin the next wake. */
+/** What a step needs to begin the next wake, in addition to the state. */
 export interface Next {
   readonly wakeId: string;
   readonly now: number;
@@ -29,8 +29,8 @@ export interface Next {
 }
 
 /**
- * A worker claims the wake in flight, or a new one if there is work (§7.2). The wake then reports what the worker's
- * answer shows.
+ * A worker claims the wake in flight, or a new one if there is work (§7.2). The wake then reports the same tails as the answer to
+ * the worker.
  */
 export function claimed(
   subscription: Subscription,
@@ -48,7 +48,7 @@ export function claimed(
   const current = relinked(subscription, look);
   const stream = firstPending(current.links, look.ends);
   if (stream === null) {
-    // A worker that finds no work will not come back for this wake, so the next work needs a new one.
+    // A worker that finds no work will not come back for this wake, so later work needs a new wake.
     const idle = wake === null ? subscription : { ...subscription, wake: null, retry: null };
     return refused(idle, refusal("NO_PENDING_WORK", "No stream has records that were not acknowledged."));
   }
@@ -86,7 +86,7 @@ function progressed(subscription: Subscription, before: readonly Link[]): Subscr
   return { ...subscription, retry: null, wake: { ...wake, hasProgress: true } };
 }
 
-/** The worker has ended its wake. If there is work, the next one follows: after a pause if this one brought no progress. */
+/** The worker has ended its wake. If there is work, a new wake follows: at once after progress, otherwise after a pause. */
 function ended(subscription: Subscription, look: Look, { wakeId, now, random }: Next): Subscription {
   const { wake, retry } = subscription;
   const next = looked({ ...subscription, wake: null, retry: null }, look, wakeId, now);
@@ -94,7 +94,7 @@ function ended(subscription: Subscription, look: Look, { wakeId, now, random }: 
   return { ...subscription, wake: null, retry: nextRetry(retry, "wake", now, random) };
 }
 
-/** Releases the wake. There is a new one if there is work (§7.2). */
+/** Releases the wake. A new wake follows if there is work (§7.2). */
 export function released(subscription: Subscription, ref: WakeRef, look: Look, next: Next): Transition {
   if (subscription.configuration.type !== "pull-wake") return wrongType(subscription);
   if (!isHeld(subscription, ref)) return refused(subscription, fenced);
@@ -112,7 +112,7 @@ export function wrongType(subscription: Subscription): Transition {
   return refused(subscription, refusal("INVALID_REQUEST", message));
 }
 
-/** The links of a new subscription that has processed only `acks`. */
+/** The links of a new subscription: only the records up to `acks` count as processed. */
 export function begun(
   links: readonly Link[],
   acks: readonly Ack[],
@@ -144,7 +144,7 @@ function afterAcks(
       return refusal("INVALID_OFFSET", `The offset of ${stream} is not an offset of this server.`);
     if (there === undefined || isOfEarlierLife(link, there)) continue;
     if (seq > there.tail) return refusal("INVALID_OFFSET", `The offset of ${stream} lies beyond its end.`);
-    // A worker that works on parts at the same time may send an older one later.
+    // A worker that works on parts at the same time may send an older offset after a newer one.
     moved.set(stream, { ...link, acked: Math.max(link.acked, seq) });
   }
   return [...moved.values()];
