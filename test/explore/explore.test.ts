@@ -29,7 +29,7 @@ describe("no order of events breaks an invariant", () => {
   test("a cluster sleeps again while an absent member comes back", () => {
     const bounds = { ...none, terms: 1, timeouts: 0, heartbeats: 1, rests: 1 };
     const report = explore(startOf("asleep-without-one", 3), bounds, unlimited);
-    expect(report).toMatchObject({ finding: null, isExhausted: true, states: 5_070 });
+    expect(report).toMatchObject({ finding: null, isExhausted: true, states: 5_022 });
   });
 
   test("it goes only as deep as requested", () => {
