@@ -7,8 +7,7 @@ import { simulate } from "./simulate.ts";
 import { type RunReport, Summary } from "./summary.ts";
 
 /** Together, these seeds have every fault, and reach all that is to be reached. */
-const firstSeed = 601;
-const seeds = 300;
+const seeds = [...seedsFrom(601, 300), 971];
 const events = 3_000;
 
 /** Seeds of `regressions.txt`: a number of the seed, one of the events, and words. */
@@ -18,7 +17,7 @@ const regressions = readFileSync(new URL("./regressions.txt", import.meta.url), 
   .filter((match) => match !== null)
   .map(([, seed, length, what]) => ({ seed: Number(seed), length: Number(length), what: String(what) }));
 
-test(`${seeds} seeds find nothing, and the faults do strike`, { timeout: 600_000 }, async () => {
+test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 600_000 }, async () => {
   const summary = new Summary();
   const findings: string[] = [];
   const marks = new Set<string>();
@@ -27,11 +26,7 @@ test(`${seeds} seeds find nothing, and the faults do strike`, { timeout: 600_000
     for (const name of run.marks.keys()) marks.add(name);
     if (run.finding !== null) findings.push(`${run.finding}\n${replayCommand(run.seed, events)}`);
   };
-  await search(
-    seedsFrom(firstSeed, seeds),
-    { events, jobs: availableParallelism(), stopAtFirst: false },
-    take,
-  );
+  await search(seeds, { events, jobs: availableParallelism(), stopAtFirst: false }, take);
   expect(findings).toEqual([]);
   expect([...marks].filter((name) => name.startsWith("fault: ")).sort()).toMatchInlineSnapshot(`
     [
