@@ -51,9 +51,9 @@ describe("the client", () => {
 
   test("has no code of the server, and nothing of Node", async () => {
     const { metafile } = await bundled();
-    const folders = new Set(Object.keys(metafile.inputs).map((path) => dirname(path)));
-    expect([...folders].map((path) => path.replace(/.*node_modules\//, ""))).toEqual([
-      "timberline/dist/client",
+    const files = Object.keys(metafile.inputs).map((path) => path.replace(/.*node_modules\//, ""));
+    expect(files.filter((path) => dirname(path) !== "timberline/dist/client")).toEqual([
+      "timberline/dist/soft-invariant.js",
     ]);
   });
 
