@@ -48,7 +48,7 @@ function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: I
 export function onRejected(state: State, leader: Leader, message: AppendEntriesRejected, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // A message that announces a commit may arrive before the entries. Then the peer rejects that message.
+  // The peer rejects a message that announces a commit if it arrives before the entries. So that commit must be sent again.
   progress.sentCommit = message.commitIndex;
   if (progress.mode === "snapshot") {
     toldOfSnapshot(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);

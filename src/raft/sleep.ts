@@ -57,7 +57,10 @@ function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Lea
 const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): number =>
   isBusy ? workedAt + options.sleepAfterMs : workedAt;
 
-/** Whether the cluster may sleep. A peer that does not answer keeps it awake, until that peer counts as absent. */
+/**
+ * Whether the cluster may sleep: all entries are committed, all present peers have them, and nothing is under way. A busy leader
+ * first waits `sleepAfterMs` for more work. A peer that does not answer keeps the cluster awake, until it counts as absent.
+ */
 export function maySleep(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
   if (sleepAfterMs === 0 || now < staysAwakeUntil(state, leader) || !isSettled(state, leader)) return false;

@@ -5,7 +5,10 @@ import type { Carried } from "../transport/protocol.ts";
 /** The version of the messages, as `Sec-WebSocket-Protocol` (RFC 6455 §1.9). */
 export const SESSION_PROTOCOL = "timberline.v1";
 
-/** The limits of a session and of its messages. */
+/**
+ * The limits of a session and of its messages. `session.ts`, `input.ts` and `tails.ts` enforce them. What a client leaves unread
+ * is limited for each tenant, not for each socket: see `unread.ts`.
+ */
 export const sessionLimits = {
   /** The most unanswered requests. They go to the leader together, so many small ones cost little more than a few. */
   requests: 256,

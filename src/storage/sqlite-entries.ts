@@ -22,7 +22,7 @@ export function insertEntry(sql: Sql, entry: Entry, row: LogRow | null): void {
   sql.exec(insert, index, term, row?.kind ?? kind, ...columnsOf(row), checksum, stateOf(row), data, frees);
 }
 
-/** Whether records may be dead after a new row. An expired log is ended by the row that creates the next life of its name. */
+/** Whether a new row may make records dead. Creating a log may too, if its name was used before: that ends an expired life. */
 function isFreeing(sql: Sql, { kind, name }: LogRow): boolean {
   const traits = traitsOf(kind);
   if (traits?.life !== "begins") return traits?.frees === true;
@@ -43,7 +43,7 @@ function columnsOf(row: LogRow | null): readonly SqlValue[] {
 const stateOf = (row: LogRow | null): Uint8Array | null =>
   row === null || row.state === null ? null : encodeLogState(row.state);
 
-/** The last index. The log may end with a snapshot whose last rows are left out. */
+/** The last index of the Raft log. A snapshot leaves out dead rows, so the snapshot's index may be beyond the last row. */
 export function readLastIndex(sql: Sql): number {
   return sql
     .exec<{ last: number }>(
@@ -90,9 +90,9 @@ export const readRaw = (sql: Sql, from: number, to: number): Iterable<EntryRow> 
     .raw<EntryRow>();
 
 /**
- * Finds where to cut, so that a second query can read the data. One query is not enough: a half-read cursor keeps the table
- * locked, and reading it to its end could need too much memory. The window function yields rows in order as it goes, so
- * SQLite reads no further than the cut.
+ * Finds the last index that fits `bytesMax` and `countMax`, so that a second query can read the data. One query is not enough:
+ * a half-read cursor keeps the table locked, and reading it to its end could need too much memory. The window function yields
+ * rows in order as it goes, so SQLite stops at the first row that does not fit.
  */
 export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, countMax: number): number {
   const [beyond] = sql

@@ -16,8 +16,8 @@ interface Program<E> {
 watchGlobals();
 
 /**
- * The same Worker under the platform's rules, with the routes that control them. Handlers other than `fetch` and `scheduled`
- * stay as they are. `program` is an object: a class that extends `WorkerEntrypoint` can't be wrapped.
+ * Wraps a Worker, so that it runs under the platform's rules, and adds the control routes. Handlers other than `fetch` and
+ * `scheduled` stay as they are. `program` is an object: a class that extends `WorkerEntrypoint` can't be wrapped.
  *
  * @example
  * ```ts

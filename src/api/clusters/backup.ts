@@ -69,8 +69,9 @@ export function backupRoute(routes: Routes, api: Api): void {
 }
 
 /**
- * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. Compaction may remove
- * any row. So the first backup creates a log that is never deleted, and all replicas keep the time of that log's creation.
+ * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
+ * give this time, because compaction may remove it. So the first backup creates a log that is never deleted, and all replicas
+ * keep the time of that log's creation.
  * Returns 0 if there is no room for that log: it must be possible to back up a full cluster before trimming it.
  */
 async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
@@ -101,7 +102,10 @@ export class BackupSource {
   /** Each query has a deadline of its own. */
   readonly #visit: () => Promise<Visit>;
   #queries = 0;
-  /** The backup must reach this index: it may lack archived records that an entry up to this index has trimmed. */
+  /**
+   * The backup must reach this index. An entry up to here may have trimmed archived records before they were read. Then the
+   * backup lacks those records, so it must contain that entry.
+   */
   #endMin = 0;
 
   constructor(visit: () => Promise<Visit>) {

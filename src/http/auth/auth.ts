@@ -49,7 +49,10 @@ export function assertAllowed(grant: Grant, action: Action, cluster: string, log
     throw new Problem("forbidden", limitOf(grant, action, cluster, log));
 }
 
-/** A fork shows its source's records, so its creator must be allowed to read the source. Throws the problem `forbidden`. */
+/**
+ * A fork shows its source's records, so its creator must be allowed to read the source. The route has already checked `admin` on
+ * the fork's own name. A later read needs `read` only on the fork's name. Throws the problem `forbidden`.
+ */
 export function assertMayFork(c: Context<AppEnv>, grant: Grant, source: string): void {
   assertAllowed(grant, "read", clusterNameIn(c), source);
 }

@@ -22,7 +22,7 @@ const deliveryMsMax = 45_000;
 /** The pause after an error, ms. Most likely the cluster has no leader. */
 const againMs = 1_000;
 
-/** The most webhook calls at the same time. The platform would queue a seventh call, and that call's time limit would run. */
+/** The most webhook calls at the same time. The platform would queue a seventh call, which would lose time while it waits. */
 const callsMax = 6;
 
 /** The most calls for subscriptions whose last attempt failed. They may hang again, so they get only half of `callsMax`. */
@@ -59,7 +59,8 @@ export class Deliveries {
 
   /**
    * Does what is due for one subscription, and makes sure that the rest is done later. If another step of the subscription is
-   * running, the look is queued and this method returns at once, because no other alarm rings while an alarm waits.
+   * running, the check for work is queued and this method returns at once. Waiting would block the alarm, and with it all other
+   * subscriptions.
    */
   async settle(known: KnownSubscription): Promise<void> {
     const now = this.#around.now();
@@ -105,7 +106,10 @@ export class Deliveries {
     }
   }
 
-  /** A quick check of only the changed streams. If the subscription lacks room, any change counts: a deletion may make room. */
+  /**
+   * Checks only the changed streams, which is quick. If the subscription has no room for more links, any change counts: a
+   * deleted stream may free a link.
+   */
   async #mayHaveWork(subscription: Subscription, news: ChangedLogs): Promise<boolean> {
     if (news === "all" || (subscription.lacksRoom && news.size > 0)) return true;
     return news.size > 0 && this.#parts.streams.havePending(subscription, news);
@@ -220,7 +224,7 @@ export const isOfDeletedCluster = (error: unknown): boolean =>
   error instanceof Problem && error.kind === "cluster-deleted";
 
 /**
- * Appends the wake in flight to its wake stream (Durable Streams §7.2), exactly once, however often it is tried. A subscription
+ * Appends the current wake to the wake stream (Durable Streams §7.2), exactly once, however often it is tried. A subscription
  * is a producer and each generation is an epoch, so an older generation is refused after a newer one. The append fails while the
  * stream does not exist, is closed, or would exceed a limit of its tenant.
  */

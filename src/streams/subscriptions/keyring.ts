@@ -3,7 +3,7 @@ import type * as z from "../../http/zod.ts";
 import type { publicKeyOutput } from "./output.ts";
 import type { RegistryParts } from "./registry.ts";
 
-/** The keys that check calls. Webhooks use the published keys, and Workers use the secret. */
+/** The keys that verify a caller. A webhook verifies our calls with `published`. The Worker verifies tokens with `secret`. */
 export interface CallerKeys {
   /** The signing key comes first. There are none before the first webhook. */
   readonly published: readonly z.infer<typeof publicKeyOutput>[];
