@@ -30,7 +30,7 @@ export default defineConfig({
         test: {
           name: "core",
           include: ["test/**/*.test.ts"],
-          setupFiles: "test/fatal-invariants.ts",
+          setupFiles: "test/simulation/fatal-invariants.ts",
           exclude: [
             "test/workerd/**",
             "test/conformance/**",

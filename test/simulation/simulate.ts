@@ -1,7 +1,7 @@
 import { CodecError } from "../../src/log/packed.ts";
 import { bootstrapIdentity, type Identity } from "../../src/raft/configuration.ts";
 import { StorageError } from "../../src/storage/contract.ts";
-import "../fatal-invariants.ts";
+import "./fatal-invariants.ts";
 import { Audit } from "./checks/audit.ts";
 import { Finale } from "./checks/finale.ts";
 import { Finding } from "./checks/finding.ts";

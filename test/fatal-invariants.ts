@@ -1,3 +1,0 @@
-import { softInvariants } from "../src/soft-invariant.ts";
-
-softInvariants.areFatal = true;

@@ -1,0 +1,3 @@
+import { softInvariants } from "../../src/soft-invariant.ts";
+
+softInvariants.areFatal = true;
