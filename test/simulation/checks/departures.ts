@@ -22,6 +22,14 @@ export interface Registers {
   readonly decisions: DecisionRegister;
 }
 
+/** The step that a message leaves in. Both are false unless it is the step of an old life. */
+export interface Sender {
+  /** That life still reads its storage. */
+  readonly isStale: boolean;
+  /** That life is about to write new entries. */
+  readonly hasUnwritten: boolean;
+}
+
 /** Judges the messages that leave nodes: persist before send, and true claims. */
 export class Departures {
   readonly #registers: Registers;
@@ -44,12 +52,12 @@ export class Departures {
   }
 
   /** A message leaves a node: what it claims must be durable by now. */
-  left(message: Message, isStale: boolean): void {
+  left(message: Message, sender: Sender): void {
     if (message.type === "AppendEntriesAccepted" || message.type === "AppendEntriesRejected")
       this.#registers.sleep.roundAnswered(message);
     switch (message.type) {
       case "AppendEntries":
-        this.#appendLeft(message, isStale);
+        this.#appendLeft(message, sender);
         break;
       case "AppendEntriesAccepted":
         this.#acceptedLeft(message);
@@ -84,7 +92,7 @@ export class Departures {
    * A leader's entries leave before it has them on disk. From then on they are what this index and term mean, also if the
    * leader loses them.
    */
-  #appendLeft(message: AppendEntries, isStale: boolean): void {
+  #appendLeft(message: AppendEntries, { isStale, hasUnwritten }: Sender): void {
     const { term, from, prevIndex, prevTerm, entries, commitIndex } = message;
     this.#registers.terms.lead(term, from);
     const witness = this.#witnesses.of(from);
@@ -104,15 +112,17 @@ export class Departures {
     }
     this.#claims.set(entryKey(term, prevIndex + entries.length), chain);
     const isTrue =
-      commitIndex <= this.#registers.commits.last || this.#isOnQuorum(witness, commitIndex, term);
+      commitIndex <= this.#registers.commits.last ||
+      ((entries.length > 0 || hasUnwritten || isStale) && this.#isOnQuorum(witness, commitIndex, term));
     require(isTrue, "commit before told", () => `leader ${from} tells of commit ${commitIndex}`);
     this.#requireBounded(message);
   }
 
   /**
-   * A replaced object may still lead, and learn that a majority has an entry of its own term. It can tell all peers of that commit
-   * before it touches its storage, in a round that brings new entries to any one of them. The commit is a true one: the object's
-   * next life has the entry too, and votes for no candidate without it.
+   * A replaced object may still lead, and learn that a majority has an entry of its own term. It must find out that it was replaced
+   * before it tells of that commit. There are two exceptions: it still reads its storage, or it brings entries to some peer, which it
+   * writes just behind its messages. The commit is then a true one: the object's next life has the entry too, and votes for no
+   * candidate without it.
    */
   #isOnQuorum(witness: Witness, index: number, term: Term): boolean {
     const { log, configurations } = diskOf(witness).written;

@@ -8,7 +8,7 @@ import type { Marks } from "../world/trace.ts";
 import type { Chain, Link } from "./chain.ts";
 import { CommitRegister } from "./commits.ts";
 import { DecisionRegister } from "./decision-register.ts";
-import { Departures } from "./departures.ts";
+import { Departures, type Sender } from "./departures.ts";
 import { EntryRegister, entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 import { areNeighbours, isQuorum } from "./quorums.ts";
@@ -288,8 +288,8 @@ export class Oracle {
     );
   }
 
-  /** A message leaves a node. `isStale`: it leaves an old life that still reads its storage. */
-  left(message: Message, isStale: boolean): void {
-    if (!this.#released.has(message.from)) this.#departures.left(message, isStale);
+  /** A message leaves a node. */
+  left(message: Message, sender: Sender): void {
+    if (!this.#released.has(message.from)) this.#departures.left(message, sender);
   }
 }

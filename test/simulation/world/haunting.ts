@@ -19,6 +19,8 @@ const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
 interface Ghost {
   readonly node: Node;
   readonly incarnation: number;
+  /** The end of its log when it was superseded. */
+  readonly lastIndex: number;
   /** When all its work is over, in virtual ms. */
   readonly until: number;
   /** What it still reads, because a partition keeps the news from it. Null: each use of the storage shows that it is superseded. */
@@ -37,7 +39,8 @@ export class Haunting {
   }
 
   begin(node: Node, incarnation: number, forMs: number, stale: Storage | null): void {
-    this.#ghost = { node, incarnation, until: this.#world.scheduler.now + forMs, stale };
+    const lastIndex = node.status()?.lastIndex ?? 0;
+    this.#ghost = { node, incarnation, lastIndex, until: this.#world.scheduler.now + forMs, stale };
   }
 
   /** `storage`, except in a step of the ghost, which can never write. */
@@ -69,6 +72,12 @@ export class Haunting {
     const ghost = this.#ghost;
     if (ghost === null || ghost.stale === null || this.#world.scheduler.now > ghost.until) return null;
     return ghost.node.status()?.currentTerm ?? null;
+  }
+
+  /** Whether the ghost has made new entries in the present step. It writes them behind its messages, and finds out then. */
+  get hasUnwritten(): boolean {
+    const ghost = this.isUnderWay ? this.#ghost : null;
+    return ghost !== null && (ghost.node.status()?.lastIndex ?? 0) > ghost.lastIndex;
   }
 
   end(): void {

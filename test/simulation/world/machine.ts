@@ -99,6 +99,11 @@ export class Machine implements Host {
     return this.#haunting.isUnderWay && this.#haunting.staleTerm !== null;
   }
 
+  /** Whether the present step is that of an old life that is about to write new entries. */
+  get hasUnwritten(): boolean {
+    return this.#haunting.hasUnwritten;
+  }
+
   /** Makes the node a member, durably, before the run begins. */
   bootstrap(identity: Identity): void {
     this.#step((node) => {

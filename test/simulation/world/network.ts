@@ -80,7 +80,7 @@ export class Network implements Wire {
 
   /** All messages pass here when they leave, answers too. */
   inspect(from: Machine, messages: readonly Message[]): number {
-    for (const message of messages) this.#world.oracle.left(message, from.isStale);
+    for (const message of messages) this.#world.oracle.left(message, from);
     this.#world.trace.say(this.#world.scheduler.now, () => messages.map(describe).join("; "));
     return this.eavesdrop(from, messages);
   }
