@@ -28,5 +28,8 @@ function firstRetained({ state, tail, batches }: ReplayedLife, now: number): num
 /** Whether a log may begin at `earliest`: with the first record that retention keeps at `now`, or earlier in the same volume. */
 export function retains(life: ReplayedLife, earliest: number, now: number): boolean {
   const first = firstRetained(life, now);
-  return earliest <= first && earliest >= life.volumeStart(first);
+  const least = life.volumeStart(first);
+  // While a fork's own first volume stays, the records that it inherited stay too.
+  const keepsInherited = least < first && least === life.state.start;
+  return earliest <= first && (earliest >= least || keepsInherited);
 }
