@@ -1,6 +1,6 @@
 import { appendCommand } from "../../../src/log/state.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import type { Answer } from "../../../src/transport/protocol.ts";
+import type { Answer, PageStart } from "../../../src/transport/protocol.ts";
 import { type Ground, isDefinite, outcomeOf } from "../clients/client.ts";
 import type { LogHistory } from "../clients/history.ts";
 import { encodeBatch, recordsIn } from "../clients/payload.ts";
@@ -78,16 +78,15 @@ export class WaitingReaders {
     const term = leader?.status?.currentTerm;
     if (leader === undefined) return false;
     const followers = members.filter((machine) => machine !== leader);
-    const early = isEarly ? followers.map((machine) => this.#read(machine, "tail", 0)) : [];
+    const early = isEarly ? followers.map((machine) => this.#read(machine, { at: "tail" })) : [];
     const record = this.#ground.histories.newRecords(1)[0] as number;
     const append = this.#append(leader, record);
     this.#until(() => append.answer !== null);
-    const isAppended = append.answer?.kind === "outcome" && append.answer.outcome.kind === "appended";
-    if (!isAppended) return false;
-    const index = leader.status?.commitIndex ?? 0;
-    // Each late reader takes a place at the leader too.
-    const admitted = followers.slice(0, this.#ground.world.plan.options.requestsMax);
-    const late = isEarly ? [] : admitted.map((machine) => this.#read(machine, "last", index));
+    const outcome = append.answer?.kind === "outcome" ? append.answer.outcome : null;
+    if (outcome?.kind !== "appended") return false;
+    const late = isEarly
+      ? []
+      : followers.map((machine) => this.#read(machine, { at: "seq", seq: outcome.start }));
     const readers = [...early, ...late];
     this.#until(() => readers.every(({ answer }) => answer !== null));
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
@@ -95,14 +94,13 @@ export class WaitingReaders {
     return true;
   }
 
-  /** Waits for the next record, or for the last one that is there as of `index`. */
-  #read(machine: Machine, at: "tail" | "last", index: number): Heard {
+  /** Waits for the record at `from`. */
+  #read(machine: Machine, from: PageStart): Heard {
     const { electionTimeoutMs } = this.#ground.world.plan.options;
     const waitMs = patienceTimeouts * electionTimeoutMs;
     const limits = { until: null, recordsMax: 1, bytesMax: 10_000, waitMs };
-    const from = at === "tail" ? { at } : { at, count: 1 };
     const query = { kind: "page", name: this.#log.name, from, ...limits } as const;
-    return this.#ask(machine, { kind: "query", query, consistency: "local", minIndex: toIndex(index) });
+    return this.#ask(machine, { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
   }
 
   #append(leader: Machine, record: number): Heard {
@@ -121,7 +119,7 @@ export class WaitingReaders {
     const { scheduler, plan } = this.#ground.world;
     const heard: Heard = { answer: null, at: 0 };
     const timeoutMs = 2 * patienceTimeouts * plan.options.electionTimeoutMs;
-    machine.request(request, timeoutMs, request.kind === "query", (answer) => {
+    machine.request(request, timeoutMs, false, (answer) => {
       Object.assign(heard, { answer, at: scheduler.now });
       hear(answer);
     });
