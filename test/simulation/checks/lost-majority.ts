@@ -42,8 +42,16 @@ export class LostMajority {
     this.#do([...others, this.#survivor], createCommand(name, { settings }));
     this.#fill([...others, this.#survivor]);
     const before = this.#untilArchived(0);
-    // What it lacks would be lost, rightly.
-    this.#untilAsked("copy", [this.#survivor], () => this.#archived() > 0 && this.#read().next === batches);
+    // What it lacks would be lost, rightly. With half of a snapshot it would rightly refuse to go on.
+    const isWhole = (): boolean => {
+      const { index, readableIndex } = this.#survivor.storage.written.snapshot;
+      return index >= readableIndex;
+    };
+    this.#untilAsked(
+      "copy",
+      [this.#survivor],
+      () => isWhole() && this.#archived() > 0 && this.#read().next === batches,
+    );
 
     world.marks.count("reached: a majority was given up");
     world.oracle.release(this.#survivor.id);
