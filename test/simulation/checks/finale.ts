@@ -12,6 +12,7 @@ import { require } from "./finding.ts";
 import { judge } from "./judgement.ts";
 import { LostMajority } from "./lost-majority.ts";
 import { isQuorum } from "./quorums.ts";
+import { Replay } from "./replay.ts";
 import { straggle } from "./straggler.ts";
 import { Tidiness } from "./tidiness.ts";
 import { WaitingReaders } from "./waiting-readers.ts";
@@ -28,9 +29,11 @@ const sweepEveryMs = 1_000;
 /** Ends the faults, waits until the cluster works again, and judges all requests and answers. */
 export class Finale {
   readonly #ground: Ground;
+  readonly #replay: Replay;
 
   constructor(ground: Ground) {
     this.#ground = ground;
+    this.#replay = new Replay(ground.world.oracle.committed);
   }
 
   run(): void {
@@ -185,12 +188,17 @@ export class Finale {
     return deadline;
   }
 
-  /** What makes room: a full storage takes no new log, and the clients that filled it have gone. One log is left, trimmed. */
+  /**
+   * What makes room: a full storage takes no new log, and the clients that filled it have gone. One log is left, trimmed up to its
+   * committed tail. Its filler may know of fewer records, because answers get lost.
+   */
   #roomMakers(): readonly Command[] {
-    const { world, histories } = this.#ground;
-    return Array.from({ length: world.plan.clients.fillers }, (_, i) => {
-      const { name, knownTail: before } = histories.log(logName("filled", i));
-      return i === 1 ? { kind: "trim", name, before } : { kind: "delete", name };
+    const { plan, oracle } = this.#ground.world;
+    return Array.from({ length: plan.clients.fillers }, (_, i) => {
+      const name = logName("filled", i);
+      if (i !== 1) return { kind: "delete", name };
+      this.#replay.advance(oracle.commits.last);
+      return { kind: "trim", name, before: this.#replay.tailAt(name, oracle.commits.last) ?? 0 };
     });
   }
 
