@@ -1,3 +1,4 @@
+import { setTimeout } from "node:timers/promises";
 import { describeError } from "../../src/cli/failure.ts";
 import { statusOf } from "../cluster/requests.ts";
 import type { History } from "./history.ts";
@@ -10,7 +11,7 @@ import type { ChaosCluster } from "./world/chaos-cluster.ts";
 import { drawPlan, withArchive, withRecovery } from "./world/draw-plan.ts";
 import { deleteLogs } from "./world/logs.ts";
 import { readReplicas } from "./world/replicas.ts";
-import { PATIENCE_MS, Scene } from "./world/scene.ts";
+import { PATIENCE_MS, Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
 
 /** The result of one seed. */
@@ -34,12 +35,17 @@ export interface Run {
   readonly recoveriesMs: readonly number[];
 }
 
+type Outcome = Pick<Run, "history" | "findings">;
+
+/** Only a seed that hangs takes this long, ms. */
+const seedMsMax = WORK_PATIENCE_MS + 2 * PATIENCE_MS;
+
 /** Runs a seed on a cluster, and judges it. It is a finding too if the seed does not come to its end. */
 export async function runSeed(seed: number, batches: number, cluster: ChaosCluster): Promise<Run> {
   const drawn = drawPlan(seed, batches);
   const plan = cluster.recovers ? withRecovery(drawn, batches) : drawn;
   const scene = new Scene(cluster.archives ? withArchive(plan) : plan, cluster);
-  const { history, findings } = await outcomeOf(scene);
+  const { history, findings } = await outcomeInTime(scene);
   for (const finding of findings) scene.say(() => `FINDING ${finding}`);
   const recoveriesMs = recoveries(scene.struckMs, scene.reads);
   return {
@@ -56,7 +62,22 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
   };
 }
 
-async function outcomeOf(scene: Scene): Promise<Pick<Run, "history" | "findings">> {
+/** A seed that hangs is a finding. It has the end of the trace, because a failed test shows no file. */
+async function outcomeInTime(scene: Scene): Promise<Outcome> {
+  const isDone = new AbortController();
+  const hung = setTimeout(seedMsMax, null, { signal: isDone.signal }).then((): Outcome => {
+    const last = scene.trace.lines?.slice(-30) ?? [];
+    const stage = scene.over.aborted ? "after its clients were told to end" : "while its clients work";
+    return { history: null, findings: [[`the seed hangs, ${stage}:`, ...last].join("\n")] };
+  });
+  try {
+    return await Promise.race([outcomeOf(scene), hung]);
+  } finally {
+    isDone.abort();
+  }
+}
+
+async function outcomeOf(scene: Scene): Promise<Outcome> {
   let history: History | null = null;
   const findings: string[] = [];
   try {

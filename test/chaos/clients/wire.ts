@@ -4,6 +4,7 @@ import type { Said } from "../../sockets/conversation.ts";
 /** A client's WebSocket, whose messages are handled one after the other. */
 export class Wire extends Socket {
   #wake: () => void = () => undefined;
+  #hasLeft = false;
 
   /** Closes when the signal aborts. */
   closeOn(signal: AbortSignal): this {
@@ -12,11 +13,18 @@ export class Wire extends Socket {
     return this;
   }
 
-  /** The messages until the connection ends. */
+  /** Does not wait for the node to answer the close, because a node that was cut off or replaced may never do that. */
+  override close(): void {
+    super.close();
+    this.#hasLeft = true;
+    this.#wake();
+  }
+
+  /** The messages until either side closes the connection. */
   async *messages(): AsyncGenerator<Said> {
     for (let at = 0; ; ) {
       while (at < this.said.length) yield this.said[at++];
-      if (this.closed !== null) return;
+      if (this.closed !== null || this.#hasLeft) return;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });

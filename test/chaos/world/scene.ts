@@ -152,9 +152,10 @@ export class Scene {
     this.#clients.push(running);
   }
 
-  /** Ends all clients, and then their lines. */
+  /** Ends all clients, and then their lines. Their connections are cut first, so that no client waits for the cluster. */
   async end(): Promise<void> {
     this.#over.abort();
+    this.cutLines();
     try {
       await Promise.all(this.#clients);
     } finally {
