@@ -1,6 +1,8 @@
+import { setTimeout } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { crashNode, untilServed } from "../../src/local/requests.ts";
+import { optionsFrom } from "../../src/node/options.ts";
 import type { Usage } from "../../src/strict/rules.ts";
 import { healthOf } from "../../src/wording/health.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
@@ -54,7 +56,9 @@ describe("after many commits of positions", size.options, () => {
     for (const isEvicted of [false, true])
       for (const [name, work] of Object.entries(works))
         await vi.waitFor(async () => {
-          expect((await status()).asleep).toBe(true);
+          // An append that comes sooner after the last attempt's is not alone: the leader then stays awake for more.
+          if (name === "append") await setTimeout(optionsFrom({}).sleepAfterMs);
+          await expect.poll(async () => (await status()).asleep, patience).toBe(true);
           await cluster.platform.beginDay();
           if (isEvicted) await evict();
           // To crash one node starts the others again.
