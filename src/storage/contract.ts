@@ -96,18 +96,13 @@ export interface Write extends Persist {
   readonly notes?: string;
 }
 
-export interface BatchRange {
+/** Batches of one log. Only their records at or after `from` count towards `recordsMax`. */
+export interface BatchRange extends Room {
   readonly log: LogId;
   /** The first batch is the one that holds this record. */
   readonly from: Seq;
   /** Batches that begin at or after this record are left out. */
   readonly until: Seq;
-  /** Stop once this many records at or after `from` are covered. Returns at least one batch. */
-  readonly recordsMax: number;
-  /** Stop before the batch that exceeds this many encoded bytes. Returns at least one batch. */
-  readonly bytesMax: number;
-  /** If true, the result is empty when the first batch exceeds `bytesMax`. */
-  readonly mayBeEmpty?: boolean;
   /** Only entries up to here. */
   readonly upTo: Index;
 }
@@ -179,23 +174,19 @@ export class StorageError extends Error {
 
 /** The limits of an answer. An answer holds at least one item, unless `mayBeEmpty` is set. */
 export interface Room {
+  /** Stop once this many records are covered. */
   readonly recordsMax: number;
+  /** Stop before the item that exceeds this many encoded bytes. */
   readonly bytesMax: number;
   /** The answer has items already, so nothing needs to be added. */
   readonly mayBeEmpty?: boolean;
-}
-
-/** The size that one more batch or entry adds to an answer. */
-export interface Extent {
-  readonly records: number;
-  readonly bytes: number;
 }
 
 /** The items of an answer, up to `recordsMax` records and `bytesMax` bytes. Takes no more of `items` than needed. */
 export function takeWithin<T>(
   items: Iterable<T>,
   { recordsMax, bytesMax, mayBeEmpty = false }: Room,
-  extentOf: (item: T) => Extent,
+  extentOf: (item: T) => { readonly records: number; readonly bytes: number },
 ): T[] {
   const taken: T[] = [];
   let recordsSum = 0;
@@ -209,11 +200,6 @@ export function takeWithin<T>(
     if (recordsSum >= recordsMax) break;
   }
   return taken;
-}
-
-/** Limits in bytes only. */
-export function bytesRoom(bytesMax: number): Room {
-  return { recordsMax: Number.POSITIVE_INFINITY, bytesMax };
 }
 
 /** How many records of a batch are at or after `from`. */

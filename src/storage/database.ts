@@ -1,6 +1,9 @@
 /** A value of a column. */
 export type SqlValue = ArrayBuffer | string | number | null;
 
+/** A parameter of a statement. */
+export type Binding = SqlValue | ArrayBufferView;
+
 /** The rows of one statement. They can be read once, in one form. */
 export interface SqlCursor<T> {
   toArray(): T[];
@@ -11,10 +14,7 @@ export interface SqlCursor<T> {
 
 /** Runs statements, and prepares each text once. */
 export interface Sql {
-  exec<T extends Record<string, SqlValue>>(
-    query: string,
-    ...bindings: (SqlValue | ArrayBufferView)[]
-  ): SqlCursor<T>;
+  exec<T extends Record<string, SqlValue>>(query: string, ...bindings: Binding[]): SqlCursor<T>;
   /** Bytes of the pages in use. Reading this costs a statement. */
   readonly databaseSize: number;
 }
@@ -25,6 +25,21 @@ export interface Database {
   readonly kv: { get(key: string): unknown };
   transactionSync<T>(body: () => T): T;
 }
+
+/** The first row of a query, by the names of its columns; null if there is none. */
+export const firstRow = <T>(sql: Sql, query: string, ...bindings: Binding[]): T | null =>
+  sql.exec<never>(query, ...bindings).toArray()[0] ?? null;
+
+/** The values of a query with one column. */
+export const column = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T[] =>
+  Array.from(sql.exec(query, ...bindings).raw<[T]>(), ([value]) => value);
+
+/** The first value of a query with one column; null if there is none. */
+export const firstValue = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T | null =>
+  column<T>(sql, query, ...bindings)[0] ?? null;
+
+/** With a bare `LIMIT ?`, SQLite's plan depends on the value. So it prepares the statement at each use, at twice the cost. */
+export const limitTo = (parameter: number) => `LIMIT CAST(?${parameter} AS INTEGER)`;
 
 /** A row of ballast has at most this size, bytes. */
 const pieceBytesMax = 1_048_576;

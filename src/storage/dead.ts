@@ -93,7 +93,7 @@ function removeDeadBy(judgement: Judgement, row: Milestone, rowsMax: number): nu
  */
 function removeBeforeState(
   judgement: Judgement,
-  { kind, log, name, index, timestamp }: Extract<Milestone, StateChange>,
+  { kind, log, name, index, timestamp }: StateChange,
   rowsMax: number,
 ): number {
   const { rows, view, readableIndex } = judgement;

@@ -1,6 +1,6 @@
 import { batchOf, decodeLogEntry } from "../log/entry-codec.ts";
 import { ENTRY_BYTES_MAX } from "../log/limits.ts";
-import type { LogEntry, LogId, LogState, ProducerTuple, Seq, StoredBatch, Volume } from "../log/types.ts";
+import type { LogEntry, StoredBatch, Volume } from "../log/types.ts";
 import type { Persist, SnapshotWrite } from "../raft/ready.ts";
 import { type Entry, type EntryKind, type Index, toIndex } from "../raft/types.ts";
 import { StorageError } from "./contract.ts";
@@ -8,70 +8,9 @@ import { StorageError } from "./contract.ts";
 /** `ENTRY_BYTES_MAX` bounds a batch. This bounds the rest of an entry, with a log's state at its limits. */
 const framingBytesMax = 20_000;
 
-/** The values that storage reads from an entry's data, so that logs can be found by them. */
-export interface LogRow {
-  readonly kind: RowKind;
-  /** The life that it belongs to. */
-  readonly log: LogId;
-  /** Set only if a life begins, changes or ends here. Then there is a state too. */
-  readonly name: string | null;
-  readonly state: LogState | null;
-  readonly start: Seq;
-  /** Records; the log's tail after this row is `start + count`. */
-  readonly count: number;
-  /** Bytes of this life's batches, including this one. */
-  readonly bytes: number;
-  readonly timestamp: number;
-  readonly producer: ProducerTuple | null;
-  /** The key of a document. */
-  readonly key: string | null;
-  /** Whether that document is removed. */
-  readonly removes: boolean;
-  /** The volume that this row adds to the archive. */
-  readonly volume: Volume | null;
-}
-
 /** Null for a no-op or a configuration, which belong to no log. Throws `CodecError` for data that no encoder wrote. */
-export function toLogRow(entry: Entry): LogRow | null {
-  if (entry.kind !== "command") return null;
-  const logged = decodeLogEntry(entry.data);
-  const { timestamp, start } = logged;
-  const batch = batchOf(logged);
-  const bytes = logged.bytes + (batch?.records.length ?? 0);
-  return { timestamp, start, bytes, count: batch?.count ?? 0, ...ownColumns(logged, entry.index) };
-}
-
-type OwnColumns = Pick<LogRow, "kind" | "log" | "name" | "state" | "producer" | "key" | "removes" | "volume">;
-
-/** The columns that only some kinds of entries fill. */
-function ownColumns(logged: LogEntry, index: Index): OwnColumns {
-  const none = { name: null, state: null, producer: null, key: null, removes: false, volume: null };
-  switch (logged.kind) {
-    case "create":
-      return { ...none, kind: "create", log: index, name: logged.name, state: logged.state };
-    case "append":
-      return { ...none, kind: "append", log: logged.log, producer: logged.producer };
-    case "alter": {
-      const { log, name, state, producer, trims } = logged;
-      return { ...none, kind: trims ? "trim" : "alter", log, name, state, producer };
-    }
-    case "delete":
-      return { ...none, kind: "delete", log: logged.log, name: logged.name, state: logged.state };
-    case "document":
-      return { ...none, kind: "document", log: logged.log, key: logged.key, removes: logged.value === null };
-    case "archive": {
-      const { log, name, state, volume } = logged;
-      return { ...none, kind: "archive", log, name, state, volume };
-    }
-  }
-}
-
-/** Whether sweeps must check the log now and then, because it may expire or has a retention. */
-export function isSwept({ kind, state }: LogRow): boolean {
-  if (state === null || traitsOf(kind)?.life === "ends") return false;
-  const { ageMs, bytes, records } = state.retention;
-  return [state.ttlSeconds, state.expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
-}
+export const toLogEntry = ({ kind, data }: Entry): LogEntry | null =>
+  kind === "command" ? decodeLogEntry(data) : null;
 
 /** The last index once `persist` is written to a log that ends at `lastIndex`. Throws `StorageError`. */
 export function lastIndexAfter({ truncateFrom, snapshot, append }: Persist, lastIndex: number): number {
@@ -189,3 +128,6 @@ export function kindIn(isOne: (traits: RowTraits) => boolean): string {
   const kinds = Object.entries(rowKinds).filter(([, traits]) => isOne(traits));
   return `kind IN (${kinds.map(([kind]) => `'${kind}'`).join(", ")})`;
 }
+
+/** A condition for the rows after which records of their own log may be dead. */
+export const isFreeing = `frees = 1 AND ${kindIn(({ frees }) => frees)}`;

@@ -1,5 +1,5 @@
 import { StorageError } from "./contract.ts";
-import type { Sql } from "./database.ts";
+import { firstValue, type Sql } from "./database.ts";
 import { VOLUME } from "./row.ts";
 
 /**
@@ -132,20 +132,15 @@ export function lastRowOf(log: string, upTo: string): string {
 
 /** Whether there is a schema, of any version. Writes nothing. */
 export const hasSchema = (sql: Sql): boolean =>
-  sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'schema_version' LIMIT 1").toArray().length > 0;
+  firstValue(sql, "SELECT 1 FROM sqlite_master WHERE name = 'schema_version' LIMIT 1") !== null;
 
 /** Brings the schema to the newest version, in the caller's transaction. Throws `StorageError`. */
 export function migrate(sql: Sql): void {
-  const version = hasSchema(sql) ? readVersion(sql) : 0;
+  const version = hasSchema(sql) ? firstValue<number>(sql, "SELECT version FROM schema_version") : 0;
+  if (version === null) throw new StorageError("impossible-state", "the schema has no version");
   if (version > migrations.length) {
     throw new StorageError("newer-schema", `schema version ${version} is newer than ${migrations.length}`);
   }
   for (const migration of migrations.slice(version)) sql.exec(migration);
   if (version < migrations.length) sql.exec("UPDATE schema_version SET version = ?", migrations.length);
-}
-
-function readVersion(sql: Sql): number {
-  const [row] = sql.exec<{ version: number }>("SELECT version FROM schema_version").toArray();
-  if (row === undefined) throw new StorageError("impossible-state", "the schema has no version");
-  return row.version;
 }

@@ -1,38 +1,27 @@
-import { decodeLogEntry, encodeLogEntry } from "../log/entry-codec.ts";
-import { type LogId, toSeq } from "../log/types.ts";
+import { encodeLogEntry } from "../log/entry-codec.ts";
+import type { LogId, Seq } from "../log/types.ts";
 import type { LogView } from "../log/view.ts";
 import { createEntry } from "../raft/messages.ts";
-import { type Entry, type Index, toIndex } from "../raft/types.ts";
-import type { Sql, SqlValue } from "./database.ts";
-import { PLAIN, type RowKind, VOLUME } from "./row.ts";
+import type { Entry, Index } from "../raft/types.ts";
+import { column, firstRow, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
+import { isFreeing, PLAIN, type RowKind, toLogEntry, VOLUME } from "./row.ts";
 import { isNoDocument, lastRowOfDocument } from "./schema.ts";
 import { type EntryRow, entryColumns, intactEntry } from "./sqlite-entries.ts";
-import { isFreeing, limitTo } from "./sqlite-reads.ts";
 
+/** A row with which a life begins, changes or ends. */
 export interface StateChange {
+  readonly kind: Exclude<RowKind, typeof PLAIN | "noop" | "configuration" | "document">;
+  readonly index: Index;
   readonly log: LogId;
   readonly name: string;
   readonly timestamp: number;
 }
 
-/** The facts of a milestone, by its kind. */
-interface Details {
-  readonly noop: object;
-  readonly configuration: object;
-  readonly create: { readonly log: LogId; readonly name: string };
-  readonly alter: StateChange;
-  readonly trim: StateChange;
-  readonly delete: StateChange;
-  readonly archive: StateChange;
-  readonly document: { readonly log: LogId; readonly key: string };
-}
-
-type MilestoneKind = Exclude<RowKind, typeof PLAIN>;
-
 /** A compacted row that is not a plain append. */
-export type Milestone = {
-  readonly [K in MilestoneKind]: { readonly index: Index; readonly kind: K } & Details[K];
-}[MilestoneKind];
+export type Milestone =
+  | StateChange
+  | { readonly kind: "noop" | "configuration"; readonly index: Index }
+  | { readonly kind: "document"; readonly index: Index; readonly log: LogId; readonly key: string };
 
 /** Batches of one life that can't be read any more, or are read from volumes. */
 interface Unread {
@@ -51,23 +40,14 @@ const EMPTIED = 0;
 /** Batches of the log ?2 that end at ?3 or before, up to the entry ?4. */
 const isUnread = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNoDocument} AND idx <= ?4`;
 
-type MilestoneRow = {
-  idx: number;
-  kind: MilestoneKind;
-  log: number;
-  name: string;
-  key: string;
-  timestamp: number;
-};
-
 /** SQLite has no infinite integer. */
 const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
 
 type EmptiedRow = {
-  idx: number;
+  idx: Index;
   term: number;
-  log: number;
-  start: number;
+  log: LogId;
+  start: Seq;
   count: number;
   bytes: number;
   timestamp: number;
@@ -101,17 +81,10 @@ export class CompactedRows {
 
   /** The first milestone in (after, upTo]. */
   next(after: Index, upTo: Index): Milestone | null {
-    const [row] = this.#sql
-      .exec<MilestoneRow>(
-        `SELECT idx, kind, log, name, key, timestamp FROM entries WHERE kind <> '${PLAIN}' AND idx > ? AND idx <= ?
-         ORDER BY idx LIMIT 1`,
-        after,
-        upTo,
-      )
-      .toArray();
-    if (row === undefined) return null;
-    const { idx, log, ...rest } = row;
-    return { ...rest, index: toIndex(idx), log: toIndex(log) };
+    const query = `
+      SELECT idx AS "index", kind, log, name, key, timestamp FROM entries
+      WHERE kind <> '${PLAIN}' AND idx > ? AND idx <= ? ORDER BY idx LIMIT 1`;
+    return firstRow(this.#sql, query, after, upTo);
   }
 
   configurationBefore(index: Index): Index | null {
@@ -128,39 +101,27 @@ export class CompactedRows {
   }
 
   #newest(where: string, ...bindings: readonly SqlValue[]): Index | null {
-    const [row] = this.#sql
-      .exec<{ idx: number }>(`SELECT idx FROM entries WHERE ${where} ORDER BY idx DESC LIMIT 1`, ...bindings)
-      .toArray();
-    return row === undefined ? null : toIndex(row.idx);
+    const query = `SELECT idx FROM entries WHERE ${where} ORDER BY idx DESC LIMIT 1`;
+    return firstValue<Index>(this.#sql, query, ...bindings);
   }
 
   /** The newest life of a name that has a row before `index`. */
   lifeBefore(name: string, index: Index): LogId | null {
-    const [row] = this.#sql
-      .exec<{ log: number }>(
-        "SELECT log FROM entries WHERE name = ? AND idx < ? ORDER BY idx DESC LIMIT 1",
-        name,
-        index,
-      )
-      .toArray();
-    return row === undefined ? null : toIndex(row.log);
+    const query = "SELECT log FROM entries WHERE name = ? AND idx < ? ORDER BY idx DESC LIMIT 1";
+    return firstValue<LogId>(this.#sql, query, name, index);
   }
 
   /** At most `max` lives that have rows, but no row with a state. The query uses an index, and reads one row for each life. */
   strays(max: number): readonly LogId[] {
-    const rows = this.#sql
-      .exec(
-        `WITH RECURSIVE lives (log) AS (
-           SELECT min(log) FROM entries WHERE log IS NOT NULL
-           UNION ALL
-           SELECT (SELECT min(log) FROM entries WHERE log > lives.log) FROM lives WHERE log IS NOT NULL)
-         SELECT log FROM lives WHERE log IS NOT NULL
-           AND NOT EXISTS (SELECT 1 FROM entries WHERE entries.log = lives.log AND name IS NOT NULL)
-         ${limitTo(1)}`,
-        max,
-      )
-      .raw<[log: number]>();
-    return Array.from(rows, ([log]) => toIndex(log));
+    const query = `
+      WITH RECURSIVE lives (log) AS (
+        SELECT min(log) FROM entries WHERE log IS NOT NULL
+        UNION ALL
+        SELECT (SELECT min(log) FROM entries WHERE log > lives.log) FROM lives WHERE log IS NOT NULL)
+      SELECT log FROM lives WHERE log IS NOT NULL
+        AND NOT EXISTS (SELECT 1 FROM entries WHERE entries.log = lives.log AND name IS NOT NULL)
+      ${limitTo(1)}`;
+    return column<LogId>(this.#sql, query, max);
   }
 
   remove(index: Index): void {
@@ -169,12 +130,8 @@ export class CompactedRows {
 
   /** Reduces a row with a state to its batch or its producer's tuple. Removes a row that has neither. */
   retire(index: Index): void {
-    const removed = this.#delete(
-      `idx = ?2 AND count = 0 AND producer IS NULL AND kind <> '${VOLUME}'`,
-      1,
-      index,
-    );
-    if (removed > 0) return;
+    const hasNeither = `idx = ?2 AND count = 0 AND producer IS NULL AND kind <> '${VOLUME}'`;
+    if (this.#delete(hasNeither, 1, index) > 0) return;
     this.#dropState(index);
     // The row of a volume keeps its kind. Without a start, it is not among the batches.
     const kept = `kind = iif(kind = '${VOLUME}', kind, '${PLAIN}'), start = iif(kind = '${VOLUME}', NULL, start)`;
@@ -251,7 +208,7 @@ export class CompactedRows {
     const state = next.findIndex(({ isState }) => isState === 1);
     const rows = state === -1 ? next : next.slice(0, state);
     for (const row of rows) {
-      if (row.id === null || row.isReplaced === 1) this.remove(toIndex(row.idx));
+      if (row.id === null || row.isReplaced === 1) this.remove(row.idx);
       else this.#keepProducer(row);
     }
     const last = rows.at(-1);
@@ -296,29 +253,28 @@ export class CompactedRows {
 
 /** Rewrites a producer's batch from its columns, without records. */
 function emptyRow(sql: Sql, { idx, term, id, epoch, seq, ...rest }: EmptiedRow): void {
-  const [log, start, records] = [toIndex(rest.log), toSeq(rest.start), new Uint8Array(0)];
-  const left = encodeLogEntry({ ...rest, kind: PLAIN, log, start, producer: { id, epoch, seq }, records });
-  const { data, checksum } = createEntry(toIndex(idx), term, "command", left);
+  const records = new Uint8Array(0);
+  const left = encodeLogEntry({ ...rest, kind: PLAIN, producer: { id, epoch, seq }, records });
+  const { data, checksum } = createEntry(idx, term, "command", left);
   const update = `UPDATE entries SET data = ?, checksum = ?, swept = ${EMPTIED} WHERE idx = ?`;
   sql.exec(update, data, checksum, idx);
 }
 
 /** Up to which record the batches of a log have lost their records, or are gone. */
 const readEmptied = (sql: Sql, log: LogId): number =>
-  sql.exec<{ until: number }>("SELECT until FROM emptied WHERE log = ?", log).toArray()[0]?.until ?? 0;
+  firstValue<number>(sql, "SELECT until FROM emptied WHERE log = ?", log) ?? 0;
 
 /** Rewrites a row that has lost its records already. False: it is not such a row. */
 export function emptyAgain(sql: Sql, index: Index): boolean {
-  const [row] = sql
-    .exec<EmptiedRow>(`SELECT ${emptiedColumns} FROM entries WHERE idx = ? AND swept = ${EMPTIED}`, index)
-    .toArray();
-  if (row !== undefined) emptyRow(sql, row);
-  return row !== undefined;
+  const query = `SELECT ${emptiedColumns} FROM entries WHERE idx = ? AND swept = ${EMPTIED}`;
+  const row = firstRow<EmptiedRow>(sql, query, index);
+  if (row !== null) emptyRow(sql, row);
+  return row !== null;
 }
 
 /** Turns an append that also changed its log's state into a plain append. Any other entry stays as it is. */
 export function withoutState(entry: Entry): Entry {
-  const logged = entry.kind === "command" ? decodeLogEntry(entry.data) : null;
+  const logged = toLogEntry(entry);
   if (logged?.kind !== "alter" || logged.batch === null) return entry;
   const { log, start, bytes, timestamp, producer, batch } = logged;
   const plain = encodeLogEntry({ kind: PLAIN, log, start, bytes, timestamp, producer, ...batch });
@@ -330,30 +286,21 @@ const logsMax = 1_000;
 
 /** As `Storage.deadBytes`. `view` is as of `upTo`; the rows up to `judgedIndex` have no dead records left. */
 export function readDeadBytes(sql: Sql, view: LogView, judgedIndex: Index, upTo: Index): number {
-  const logs = sql
-    .exec(
-      `SELECT DISTINCT log FROM entries WHERE ${isFreeing} AND idx > ? AND idx <= ?
-       LIMIT ${logsMax}`,
-      judgedIndex,
-      upTo,
-    )
-    .raw<[log: number]>();
-  return Array.from(logs, ([log]) => toIndex(log)).reduce((sum, log) => sum + deadBytesOf(sql, view, log), 0);
+  const query = `SELECT DISTINCT log FROM entries WHERE ${isFreeing} AND idx > ? AND idx <= ? LIMIT ${logsMax}`;
+  return column<LogId>(sql, query, judgedIndex, upTo).reduce(
+    (sum, log) => sum + deadBytesOf(sql, view, log),
+    0,
+  );
 }
 
 /** Counts from the first batch that still has records to the last one that is trimmed. `bytes` of a row is a running total. */
 function deadBytesOf(sql: Sql, view: LogView, log: LogId): number {
   const life = view.lifeOf(log);
   if (life === null) return 0;
-  const [first] = sql
-    .exec<{ before: number }>(
-      `SELECT bytes - length(data) AS before FROM entries
-       WHERE log = ? AND ${isNoDocument} AND start >= ? AND count > 0
-       ORDER BY start LIMIT 1`,
-      log,
-      readEmptied(sql, log),
-    )
-    .toArray();
+  const query = `
+    SELECT bytes - length(data) FROM entries WHERE log = ? AND ${isNoDocument} AND start >= ? AND count > 0
+    ORDER BY start LIMIT 1`;
+  const before = firstValue<number>(sql, query, log, readEmptied(sql, log));
   const end = life.deleted ? view.tail(log).bytes : life.state.trimmedBytes;
-  return first === undefined ? 0 : Math.max(0, end - Math.max(0, first.before));
+  return before === null ? 0 : Math.max(0, end - Math.max(0, before));
 }

@@ -1,25 +1,16 @@
 import { compareUtf8 } from "../log/bytes.ts";
-import { type LogId, toSeq, type Volume } from "../log/types.ts";
+import { decodeLogState } from "../log/state-codec.ts";
+import type { LogId, Volume } from "../log/types.ts";
 import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../log/view.ts";
-import { type Index, toIndex } from "../raft/types.ts";
+import type { Index } from "../raft/types.ts";
 import { type DocumentRange, StorageError } from "./contract.ts";
-import type { Sql } from "./database.ts";
-import { toDocumentValue } from "./row.ts";
+import { column, firstRow, limitTo, type Sql } from "./database.ts";
+import { toDocumentValue, toVolumeOf, traitsOf } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
 import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
-import { lifeColumns, limitTo, readVolumes, toLives } from "./sqlite-reads.ts";
 
-type BatchRow = {
-  idx: number;
-  term: number;
-  epoch: number;
-  seq: number;
-  start: number;
-  count: number;
-  timestamp: number;
-};
-
-const batchColumns = "idx, term, producer_epoch AS epoch, producer_seq AS seq, start, count, timestamp";
+/** The columns of a `ProducerBatch`. */
+const batchColumns = `idx AS "index", term, producer_epoch AS epoch, producer_seq AS seq, start, count, timestamp`;
 
 const tailQuery = `SELECT start + count AS seq, bytes, timestamp FROM entries WHERE idx = ${lastRowOf("?1", "?2")}`;
 
@@ -34,51 +25,35 @@ export class SqliteView implements LogView {
   }
 
   life(name: string): Life | null {
-    const rows = this.#sql.exec(
-      `SELECT ${lifeColumns} FROM entries WHERE name = ? AND idx <= ? ORDER BY idx DESC LIMIT 1`,
-      name,
-      this.#upTo,
-    );
-    return toLives(rows)[0] ?? null;
+    return this.#newestLife("name = ?", name);
   }
 
   lifeOf(log: LogId): Life | null {
-    const rows = this.#sql.exec(
-      `SELECT ${lifeColumns} FROM entries WHERE log = ? AND name IS NOT NULL AND idx <= ?
-       ORDER BY idx DESC LIMIT 1`,
-      log,
-      this.#upTo,
-    );
-    return toLives(rows)[0] ?? null;
+    return this.#newestLife("log = ? AND name IS NOT NULL", log);
+  }
+
+  #newestLife(where: string, binding: string | LogId): Life | null {
+    const query = `SELECT ${lifeColumns} FROM entries WHERE ${where} AND idx <= ? ORDER BY idx DESC LIMIT 1`;
+    return Array.from(this.#sql.exec(query, binding, this.#upTo).raw<LifeRow>(), toLife)[0] ?? null;
   }
 
   forksOf(log: LogId): readonly LogId[] {
-    const rows = this.#sql
-      .exec("SELECT DISTINCT log FROM entries WHERE source = ? AND idx <= ?", log, this.#upTo)
-      .raw<[log: number]>();
-    return [...rows].map(([fork]) => toIndex(fork));
+    const query = "SELECT DISTINCT log FROM entries WHERE source = ? AND idx <= ?";
+    return column<LogId>(this.#sql, query, log, this.#upTo);
   }
 
   tail(log: LogId): Tail {
-    const [last] = this.#sql
-      .exec<{ seq: number; bytes: number; timestamp: number }>(tailQuery, log, this.#upTo)
-      .toArray();
-    if (last === undefined) throw new StorageError("misuse", `log ${log} does not exist`);
-    return { ...last, seq: toSeq(last.seq) };
+    const tail = firstRow<Tail>(this.#sql, tailQuery, log, this.#upTo);
+    if (tail === null) throw new StorageError("misuse", `log ${log} does not exist`);
+    return tail;
   }
 
   batchAt(log: LogId, seq: number): BatchMark | null {
-    const [row] = this.#sql
-      .exec<{ start: number; count: number; timestamp: number; bytes: number }>(
-        `SELECT start, count, timestamp, bytes FROM entries
-         WHERE log = ? AND ${isNoDocument} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`,
-        log,
-        seq,
-        this.#upTo,
-      )
-      .toArray();
-    if (row === undefined || seq >= row.start + row.count) return this.#volumeAt(log, seq);
-    return { ...row, start: toSeq(row.start) };
+    const query = `
+      SELECT start, count, timestamp, bytes FROM entries
+      WHERE log = ? AND ${isNoDocument} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
+    const batch = firstRow<BatchMark>(this.#sql, query, log, seq, this.#upTo);
+    return batch === null || seq >= batch.start + batch.count ? this.#volumeAt(log, seq) : batch;
   }
 
   #volumeAt(log: LogId, seq: number): BatchMark | null {
@@ -88,32 +63,28 @@ export class SqliteView implements LogView {
     return { start: from, count: until - from, timestamp, bytes };
   }
 
+  /** Each volume of a log begins where the one before ends, or later. */
   volumes(log: LogId, from: number, limit: number): readonly Volume[] {
-    return readVolumes(this.#sql, log, from, limit, this.#upTo);
+    const query = `
+      SELECT ${entryColumns} FROM entries WHERE idx IN (
+        SELECT idx FROM volumes WHERE log = ?1 AND until > ?2 AND idx <= ?3 ORDER BY until ${limitTo(4)})
+      ORDER BY idx`;
+    const rows = this.#sql.exec(query, log, from, this.#upTo, limit).raw<EntryRow>();
+    return Array.from(rows, (row) => toVolumeOf(toEntry(row)));
   }
 
   lastBatch(log: LogId, producer: string): ProducerBatch | null {
-    const rows = this.#sql.exec<BatchRow>(
-      `SELECT ${batchColumns} FROM entries WHERE log = ? AND producer = ? AND idx <= ?
-       ORDER BY producer_epoch DESC, producer_seq DESC LIMIT 1`,
-      log,
-      producer,
-      this.#upTo,
-    );
-    return toBatch(rows.toArray()[0]);
+    const query = `
+      SELECT ${batchColumns} FROM entries WHERE log = ? AND producer = ? AND idx <= ?
+      ORDER BY producer_epoch DESC, producer_seq DESC LIMIT 1`;
+    return firstRow(this.#sql, query, log, producer, this.#upTo);
   }
 
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null {
-    const rows = this.#sql.exec<BatchRow>(
-      `SELECT ${batchColumns} FROM entries
-       WHERE log = ? AND producer = ? AND producer_epoch = ? AND producer_seq = ? AND idx <= ?`,
-      log,
-      producer,
-      epoch,
-      seq,
-      this.#upTo,
-    );
-    return toBatch(rows.toArray()[0]);
+    const query = `
+      SELECT ${batchColumns} FROM entries
+      WHERE log = ? AND producer = ? AND producer_epoch = ? AND producer_seq = ? AND idx <= ?`;
+    return firstRow(this.#sql, query, log, producer, epoch, seq, this.#upTo);
   }
 
   document(log: LogId, key: string): Document | null {
@@ -126,22 +97,21 @@ export class SqliteView implements LogView {
   }
 
   #documentRow(log: LogId, key: string): DocumentRow | undefined {
-    const [row] = this.#sql
-      .exec(
-        `SELECT ${documentColumns} FROM entries WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`,
-        log,
-        key,
-        this.#upTo,
-      )
-      .raw<DocumentRow>();
+    const query = `SELECT ${documentColumns} FROM entries WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
+    const [row] = this.#sql.exec(query, log, key, this.#upTo).raw<DocumentRow>();
     return row;
   }
 }
 
-function toBatch(row: BatchRow | undefined): ProducerBatch | null {
-  if (row === undefined) return null;
-  const { idx, start, ...rest } = row;
-  return { ...rest, index: toIndex(idx), start: toSeq(start) };
+export type LifeRow = [idx: Index, kind: string, log: LogId, name: string, state: ArrayBuffer];
+
+/** The columns of a `LifeRow`, in its order. */
+export const lifeColumns = "idx, kind, log, name, state";
+
+/** The life whose state is in this row. */
+export function toLife([index, kind, id, name, bytes]: LifeRow): Life {
+  const state = decodeLogState(new Uint8Array(bytes));
+  return { id, name, deleted: traitsOf(kind)?.life === "ends", state, index };
 }
 
 type DocumentRow = [...entry: EntryRow, key: string, timestamp: number];
@@ -152,7 +122,7 @@ const documentColumns = `${entryColumns}, key, timestamp`;
 /** Null for a removed document. Throws `StorageError` for a damaged row. */
 function toDocument([idx, term, kind, checksum, data, key, timestamp]: DocumentRow): Document | null {
   const value = toDocumentValue(toEntry([idx, term, kind, checksum, data]));
-  return value === null ? null : { key, value, version: toIndex(idx), timestamp };
+  return value === null ? null : { key, value, version: idx, timestamp };
 }
 
 /** As `Storage.documents`. */
@@ -179,19 +149,11 @@ const firstKey = (isAfter: string): string =>
 
 /** Steps from key to key, past their older versions. It meets a removed document only until compaction drops its last value. */
 function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: DocumentRange): DocumentRow[] {
-  const rows = sql
-    .exec(
-      `WITH RECURSIVE keys (found) AS (
-         SELECT ${firstKey(compareUtf8(after ?? "", prefix) >= 0 ? "key > ?3" : "key >= ?2")}
-         UNION ALL
-         SELECT ${firstKey("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(4)})
-       SELECT ${documentColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfDocument("?1", "found", "?5")}`,
-      log,
-      prefix,
-      after ?? "",
-      limit,
-      upTo,
-    )
-    .raw<DocumentRow>();
-  return [...rows];
+  const query = `
+    WITH RECURSIVE keys (found) AS (
+      SELECT ${firstKey(compareUtf8(after ?? "", prefix) >= 0 ? "key > ?3" : "key >= ?2")}
+      UNION ALL
+      SELECT ${firstKey("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(4)})
+    SELECT ${documentColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfDocument("?1", "found", "?5")}`;
+  return [...sql.exec(query, log, prefix, after ?? "", limit, upTo).raw<DocumentRow>()];
 }

@@ -1,79 +1,56 @@
-import type { LogId, StoredBatch } from "../log/types.ts";
-import type { Document, Life, LogView } from "../log/view.ts";
 import type { Identity } from "../raft/configuration.ts";
 import { type Persist, voidsMark } from "../raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
 import {
-  type BatchRange,
   type Boot,
   type Checked,
-  type DocumentRange,
-  type Holding,
-  type LogHead,
-  type NameRange,
   type RowPlace,
   type Storage,
   StorageError,
   type Write,
 } from "./contract.ts";
-import type { Database, Sql } from "./database.ts";
+import { type Database, firstRow, firstValue } from "./database.ts";
 import { removeDeadRows } from "./dead.ts";
-import { assertNoGap, hasLostRecords, lastIndexAfter, PLAIN, toLogRow, toStoredBatch } from "./row.ts";
+import { assertNoGap, hasLostRecords, lastIndexAfter, PLAIN, toLogEntry } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
 import { CompactedRows, emptyAgain, readDeadBytes, withoutState } from "./sqlite-dead.ts";
 import {
+  type EntryRow,
+  entryColumns,
   insertEntry,
   intactEntry,
   lastWithin,
-  readConfiguration,
   readLastIndex,
   readRaw,
-  readRows,
-  readTerm,
+  toEntry,
 } from "./sqlite-entries.ts";
 import {
   insertNode,
   readBoot,
   readJudged,
   updateHardState,
-  updateJudged,
-  updatePhase,
   updateSleep,
   updateSnapshot,
 } from "./sqlite-node.ts";
-import {
-  hasVolumes,
-  insertVolume,
-  readBatchEntries,
-  readForkNames,
-  readFreed,
-  readHeads,
-  readHoldings,
-  readLastFreeing,
-  readNames,
-  readSwept,
-  readTouched,
-} from "./sqlite-reads.ts";
-import { readDocuments, SqliteView } from "./sqlite-view.ts";
+import { SqliteReads } from "./sqlite-reads.ts";
 
 /** A node's storage in its Durable Object. Holds nothing in memory but the end of the log. */
-export class SqliteStorage implements Storage {
+export class SqliteStorage extends SqliteReads implements Storage {
   readonly #storage: Database;
-  readonly #sql: Sql;
   /** Null before the first write, and after a failed write. */
   #lastIndex: number | null = null;
   /** A write inside a transaction is part of that transaction. A savepoint for the write would only cost time. */
   #inTransaction = false;
 
   constructor(storage: Database) {
+    super(storage.sql);
     this.#storage = storage;
-    this.#sql = storage.sql;
   }
 
   load(): Boot | null {
-    if (!hasSchema(this.#sql)) return null;
-    this.transaction(() => migrate(this.#sql));
-    return readBoot(this.#sql);
+    if (!hasSchema(this.sql)) return null;
+    this.transaction(() => migrate(this.sql));
+    return readBoot(this.sql);
   }
 
   /** The runtime checks this for a read of a key, but not for a `SELECT` (workerd, `ActorSqlite::requireNotBroken`). */
@@ -82,19 +59,19 @@ export class SqliteStorage implements Storage {
   }
 
   size(): number {
-    return this.#sql.databaseSize;
+    return this.sql.databaseSize;
   }
 
   prepare(identity: Identity): void {
-    if (hasSchema(this.#sql)) throw new StorageError("misuse", "the node has an identity");
+    if (hasSchema(this.sql)) throw new StorageError("misuse", "the node has an identity");
     this.transaction(() => {
-      migrate(this.#sql);
-      insertNode(this.#sql, identity);
+      migrate(this.sql);
+      insertNode(this.sql, identity);
     });
   }
 
   start(): void {
-    updatePhase(this.#sql, "started");
+    this.sql.exec("UPDATE node SET phase = 'started'");
   }
 
   transaction<T>(body: () => T): T {
@@ -119,129 +96,106 @@ export class SqliteStorage implements Storage {
   }
 
   #write(persist: Write): void {
-    const lastIndex = lastIndexAfter(persist, this.#lastIndex ?? readLastIndex(this.#sql));
+    const lastIndex = lastIndexAfter(persist, this.#lastIndex ?? readLastIndex(this.sql));
     const { hardState, sleep, truncateFrom, snapshot, append } = persist;
-    if (hardState !== null) updateHardState(this.#sql, hardState);
-    if (sleep !== null && !voidsMark(persist)) updateSleep(this.#sql, sleep, persist.notes ?? null);
-    if (truncateFrom !== null) this.#sql.exec("DELETE FROM entries WHERE idx >= ?", truncateFrom);
+    if (hardState !== null) updateHardState(this.sql, hardState);
+    if (sleep !== null && !voidsMark(persist)) updateSleep(this.sql, sleep, persist.notes ?? null);
+    if (truncateFrom !== null) this.sql.exec("DELETE FROM entries WHERE idx >= ?", truncateFrom);
     for (const row of snapshot?.rows ?? []) this.#insert(row);
-    if (snapshot !== null) updateSnapshot(this.#sql, snapshot.mark);
+    if (snapshot !== null) updateSnapshot(this.sql, snapshot.mark);
     for (const entry of append) this.#insert(entry);
     this.#lastIndex = lastIndex;
   }
 
   #insert(entry: Entry): void {
-    const row = toLogRow(entry);
-    if (row === null || row.volume === null) {
-      insertEntry(this.#sql, entry, row);
+    const logged = toLogEntry(entry);
+    if (logged?.kind !== "archive") {
+      insertEntry(this.sql, entry, logged);
       return;
     }
-    const { log, volume } = row;
+    const { log, volume } = logged;
     this.#asOne(() => {
-      insertEntry(this.#sql, entry, row);
-      insertVolume(this.#sql, entry.index, log, volume);
+      insertEntry(this.sql, entry, logged);
+      this.sql.exec("INSERT INTO volumes (idx, log, until) VALUES (?, ?, ?)", entry.index, log, volume.until);
     });
   }
 
   removeDead(rowsMax: number): boolean {
     return this.#asOne(() => {
-      const { judgedIndex, ...mark } = readJudged(this.#sql);
-      const rows = new CompactedRows(this.#sql, mark.index);
+      const { judgedIndex, ...mark } = readJudged(this.sql);
+      const rows = new CompactedRows(this.sql, mark.index);
       const judged = removeDeadRows(rows, this.view(mark.index), judgedIndex, mark, rowsMax);
-      if (judged > judgedIndex) updateJudged(this.#sql, judged);
+      if (judged > judgedIndex) this.sql.exec("UPDATE node SET judged_index = ?", judged);
       return judged === mark.index;
     });
   }
 
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked {
     const from = toIndex(after + 1);
-    const last = toIndex(lastWithin(this.#sql, from, upTo, bytesMax, countMax));
-    const damaged = Array.from(readRaw(this.#sql, from, last))
+    const last = lastWithin(this.sql, from, upTo, bytesMax, countMax);
+    const damaged = Array.from(readRaw(this.sql, from, last))
       .filter((row) => intactEntry(row) === null)
-      .map(([idx]) => toIndex(idx));
-    return { upTo: last, damaged: damaged.filter((index) => !emptyAgain(this.#sql, index)) };
+      .map(([idx]) => idx);
+    return { upTo: last, damaged: damaged.filter((index) => !emptyAgain(this.sql, index)) };
   }
 
+  /**
+   * The copy is of the same entry if its checksum or its data matches the row: the other one may be damaged. A node that has
+   * compacted further may have removed the records of a batch that can still be read here.
+   */
   repair(copy: Entry): boolean {
-    return repairRow(this.#sql, copy);
+    const { index, term, checksum, data } = copy;
+    const update = "UPDATE entries SET term = ?2, checksum = ?3, data = ?4 WHERE idx = ?1";
+    this.sql.exec(`${update} AND (checksum = ?3 OR data = ?4)`, index, term, checksum, data);
+    const isIntact = (): boolean =>
+      Array.from(readRaw(this.sql, index, index)).every((row) => intactEntry(row) !== null);
+    if (isIntact()) return true;
+    // The columns can show that it is the same batch, even if only one of the two nodes has dropped a replaced state from it.
+    const plain = withoutState(copy);
+    const logged = toLogEntry(plain);
+    if (logged?.kind !== PLAIN || hasLostRecords(plain)) return false;
+    const { log, start, count, bytes, records } = logged;
+    this.sql.exec(
+      `${update} AND kind = '${PLAIN}' AND (log, start, count, bytes) = (?5, ?6, ?7, ?8)`,
+      ...[index, term, plain.checksum, plain.data, log, start, count, bytes + records.length],
+    );
+    return isIntact();
   }
 
+  /** This decodes nothing, because the data may be damaged. */
   placeOf(index: Index): RowPlace | null {
-    return readPlace(this.#sql, index);
+    const query = `
+      SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name,
+             coalesce((SELECT until FROM volumes WHERE idx = it.idx), iif(count > 0, start + count, NULL)) AS end
+      FROM entries AS it WHERE idx = ?`;
+    const row = firstRow<RowPlace | { name: null }>(this.sql, query, index);
+    return row?.name === null ? null : row;
   }
 
   term(index: Index): Term | null {
-    return readTerm(this.#sql, index);
+    return index === 0 ? 0 : firstValue<Term>(this.sql, "SELECT term FROM entries WHERE idx = ?", index);
   }
 
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
-    const entries = readRows(this.#sql, from, to, bytesMax, to - from + 1);
+    const entries = this.rows(from, to, bytesMax, to - from + 1);
     assertNoGap(entries, from);
     return entries;
   }
 
   rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] {
-    return readRows(this.#sql, from, to, bytesMax, countMax);
+    const last = from === to ? to : lastWithin(this.sql, from, to, bytesMax, countMax);
+    return Array.from(readRaw(this.sql, from, last), toEntry);
   }
 
+  /** Throws `StorageError` for a damaged row. */
   configuration(upTo: Index): Entry | null {
-    return readConfiguration(this.#sql, upTo);
-  }
-
-  lastFreeing(after: Index, upTo: Index): Index | null {
-    return readLastFreeing(this.#sql, after, upTo);
+    const query = `SELECT ${entryColumns} FROM entries WHERE kind = 'configuration' AND idx <= ? ORDER BY idx DESC LIMIT 1`;
+    const [row] = this.sql.exec(query, upTo).raw<EntryRow>();
+    return row === undefined ? null : toEntry(row);
   }
 
   deadBytes(upTo: Index): number {
-    return readDeadBytes(this.#sql, this.view(upTo), readJudged(this.#sql).judgedIndex, upTo);
-  }
-
-  view(upTo: Index): LogView {
-    return new SqliteView(this.#sql, upTo);
-  }
-
-  batches(range: BatchRange): readonly StoredBatch[] {
-    return readBatchEntries(this.#sql, range).map(toStoredBatch);
-  }
-
-  batchEntries(range: BatchRange): readonly Entry[] {
-    return readBatchEntries(this.#sql, range);
-  }
-
-  hasVolumes(): boolean {
-    return hasVolumes(this.#sql);
-  }
-
-  names(range: NameRange): readonly string[] {
-    return readNames(this.#sql, range);
-  }
-
-  forkNames(source: LogId, limit: number, upTo: Index): readonly string[] {
-    return readForkNames(this.#sql, source, limit, upTo);
-  }
-
-  holdings(range: NameRange): readonly Holding[] {
-    return readHoldings(this.#sql, range);
-  }
-
-  heads(names: readonly string[], upTo: Index): readonly LogHead[] {
-    return readHeads(this.#sql, names, upTo);
-  }
-
-  documents(range: DocumentRange): readonly Document[] {
-    return readDocuments(this.#sql, range);
-  }
-
-  swept(after: Index, limit: number, upTo: Index): readonly Life[] {
-    return readSwept(this.#sql, after, limit, upTo);
-  }
-
-  freed(after: Index, upTo: Index): readonly LogId[] {
-    return readFreed(this.#sql, after, upTo);
-  }
-
-  touched(after: Index, upTo: Index): readonly LogId[] {
-    return readTouched(this.#sql, after, upTo);
+    return readDeadBytes(this.sql, this.view(upTo), readJudged(this.sql).judgedIndex, upTo);
   }
 }
 
@@ -249,39 +203,4 @@ export class SqliteStorage implements Storage {
 function isOneStatement({ hardState, sleep, truncateFrom, snapshot, append }: Persist): boolean {
   const isOnlyAppend = hardState === null && sleep === null && truncateFrom === null && snapshot === null;
   return isOnlyAppend && append.length === 1;
-}
-
-/**
- * As `Storage.repair`. The copy is of the same entry if its checksum or its data matches the row: the other one may be damaged.
- * A node that has compacted further may have removed the records of a batch that can still be read here.
- */
-function repairRow(sql: Sql, copy: Entry): boolean {
-  const { index, term, checksum, data } = copy;
-  const update = "UPDATE entries SET term = ?2, checksum = ?3, data = ?4 WHERE idx = ?1";
-  sql.exec(`${update} AND (checksum = ?3 OR data = ?4)`, index, term, checksum, data);
-  const isIntact = (): boolean =>
-    Array.from(readRaw(sql, index, index)).every((row) => intactEntry(row) !== null);
-  if (isIntact()) return true;
-  // The columns can show that it is the same batch, even if only one of the two nodes has dropped a replaced state from it.
-  const plain = withoutState(copy);
-  const row = toLogRow(plain);
-  if (row?.kind !== PLAIN || hasLostRecords(plain)) return false;
-  sql.exec(
-    `${update} AND kind = '${PLAIN}' AND (log, start, count, bytes) = (?5, ?6, ?7, ?8)`,
-    ...[index, term, plain.checksum, plain.data, row.log, row.start, row.count, row.bytes],
-  );
-  return isIntact();
-}
-
-/** As `Storage.placeOf`. It decodes nothing, because the data may be damaged. */
-function readPlace(sql: Sql, index: Index): RowPlace | null {
-  const [row] = sql
-    .exec<{ name: string | null; end: number | null }>(
-      `SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name,
-              coalesce((SELECT until FROM volumes WHERE idx = it.idx), iif(count > 0, start + count, NULL)) AS end
-       FROM entries AS it WHERE idx = ?`,
-      index,
-    )
-    .toArray();
-  return row === undefined || row.name === null ? null : { name: row.name, end: row.end };
 }

@@ -3,7 +3,7 @@ import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "..
 import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
-import { bytesRoom, type Storage, takeWithin } from "../../storage/contract.ts";
+import { type Storage, takeWithin } from "../../storage/contract.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
@@ -45,7 +45,8 @@ export class RecentEntries implements LogReader {
     if (first === undefined || from < first.index)
       return this.#intact(() => this.#storage.entries(from, to, limit));
     const range = this.#entries.slice(from - first.index, to - first.index + 1);
-    return takeWithin(range, bytesRoom(limit), ({ data }) => ({ records: 0, bytes: data.byteLength }));
+    const room = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: limit };
+    return takeWithin(range, room, ({ data }) => ({ records: 0, bytes: data.byteLength }));
   }
 
   rows(from: Index, to: Index, limit: number, countMax: number): readonly Entry[] | null {
