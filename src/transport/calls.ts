@@ -9,8 +9,8 @@ import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import type { Answer, Failure, FailureReason, Reply, Request } from "./protocol.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
 import type { Status } from "./status.ts";
-import { type After, Clocks, inTime } from "./time.ts";
-import { TransportError, toTransportError } from "./transport-error.ts";
+import { type After, Clocks } from "./time.ts";
+import { reach, TransportError } from "./transport-error.ts";
 
 /** How much longer than the node's own time limit the caller waits for an answer, ms. */
 const graceMs = 500;
@@ -60,8 +60,18 @@ function openLink(
   retry: DurableObjectRetryOptions = {},
 ): NodeLink {
   const name = `${cluster}/${id}`;
+  return { name, stub: stubOf(nodes, name, region, retry) };
+}
+
+/** The stub of an object, which is placed in `region` when it is first reached. The region may be empty. */
+export function stubOf(
+  objects: DurableObjectNamespace,
+  name: string,
+  region = "",
+  retry: DurableObjectRetryOptions = {},
+) {
   const hint = region === "" ? {} : { locationHint: region as DurableObjectLocationHint };
-  return { name, stub: nodes.get(nodes.idFromName(name), { ...hint, retry }) };
+  return objects.get(objects.idFromName(name), { ...hint, retry });
 }
 
 /** Sends messages to a peer and returns its answers. Throws `TransportError`. */
@@ -70,7 +80,7 @@ export async function sendMessages(
   messages: readonly Message[],
   timeoutMs: number,
 ): Promise<readonly Message[]> {
-  return exchange(link, paths.messages, encodeMessages(messages), timeoutMs, decodeMessages);
+  return post(link, paths.messages, carrying(encodeMessages(messages)), timeoutMs, decodeMessages);
 }
 
 /** Shared by all requests of this isolate. */
@@ -122,7 +132,7 @@ async function askOnce<R extends Request>(
   const body = encodeCall({ request, ...options });
   const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
   try {
-    return await exchange(link, paths.call, body, options.timeoutMs + graceMs, decode);
+    return await post(link, paths.call, carrying(body), options.timeoutMs + graceMs, decode);
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     const { refusal, limit } = error;
@@ -136,7 +146,7 @@ async function askOnce<R extends Request>(
 
 /** Null for a node that belongs to no cluster. Throws `TransportError`. */
 export function nodeStatus(nodes: DurableObjectNamespace, address: NodeAddress): Promise<Status | null> {
-  return post(nodes, address, paths.status, "", parse<Status | null>);
+  return control(nodes, address, paths.status);
 }
 
 /** Gives a node its identity; it stays silent. False if it has another identity already. Throws `TransportError`. */
@@ -145,12 +155,12 @@ export async function prepareNode(
   address: NodeAddress,
   identity: Identity,
 ): Promise<boolean> {
-  return post(nodes, address, paths.prepare, JSON.stringify(identity), parse<boolean>);
+  return control(nodes, address, paths.prepare, identity);
 }
 
 /** Starts a prepared node. False if it was never prepared. Throws `TransportError`. */
 export async function startNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<boolean> {
-  return post(nodes, address, paths.start, "", parse<boolean>);
+  return control(nodes, address, paths.start);
 }
 
 /** The news that a cluster is deleted, or serves again. */
@@ -173,7 +183,7 @@ export async function tellDeletion(
   address: NodeAddress,
   deletion: Deletion,
 ): Promise<void> {
-  const tell = () => post(nodes, address, paths.deletion, JSON.stringify(deletion), () => undefined);
+  const tell = () => control(nodes, address, paths.deletion, deletion);
   await tell().catch(tell);
 }
 
@@ -189,67 +199,45 @@ export async function openSocket(
 ): Promise<Response> {
   const url = urlOf(`${paths.socket}?${new URLSearchParams({ opening })}`);
   const headers = { Upgrade: "websocket" };
-  const link = openLink(nodes, address);
-  return reach(link, timeoutMs, (signal) => link.stub.fetch(url, { headers, signal }));
+  const { name, stub } = openLink(nodes, address);
+  return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }));
 }
 
 /** Local clusters only: makes the node's object lose its memory, as if it had crashed. */
 export async function abortNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
-  await post(nodes, address, paths.abort, "", () => undefined, graceMs).catch((error: unknown) => {
+  await post(openLink(nodes, address), paths.abort, { body: "" }, graceMs, parse).catch((error: unknown) => {
     // The object dies before it can answer.
     if (!(error instanceof TransportError)) throw error;
   });
 }
 
-async function post<T>(
+/** A call that is not a request. Its body and its answer are JSON, or empty. */
+async function control<T>(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
   path: string,
-  body: string,
-  decode: (body: Uint8Array) => T,
-  timeoutMs = controlTimeoutMs,
+  sent?: object,
 ): Promise<T> {
-  const link = openLink(nodes, address);
-  return reach(link, timeoutMs, async (signal) => {
-    const response = await link.stub.fetch(urlOf(path), { method: "POST", body, signal });
-    return decode(await bodyOf(link, response));
-  });
+  const body = sent === undefined ? "" : JSON.stringify(sent);
+  return post(openLink(nodes, address), path, { body }, controlTimeoutMs, parse<T>);
 }
 
-/** A call whose body travels in a header if it is short: see `inHeaders`. */
-async function exchange<T>(
-  link: NodeLink,
+function post<T>(
+  { name, stub, after }: NodeLink,
   path: string,
-  body: Uint8Array,
+  carried: RequestInit,
   timeoutMs: number,
   decode: (body: Uint8Array) => T,
 ): Promise<T> {
-  return reach(link, timeoutMs, async (signal) => {
-    const headers = inHeaders(body);
-    const carried = headers === null ? { body } : { headers };
+  const use = async (signal: AbortSignal): Promise<T> => {
     // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
-    const response = await link.stub.fetch(urlOf(path), { method: "POST", ...carried, signal });
-    return decode(await bodyOf(link, response));
-  });
-}
-
-async function reach<T>(
-  { name, after }: NodeLink,
-  timeoutMs: number,
-  use: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  try {
-    return await inTime(timeoutMs, use, after);
-  } catch (error) {
-    throw toTransportError(error, `node ${name}`);
-  }
-}
-
-async function bodyOf({ name }: NodeLink, response: Response): Promise<Uint8Array> {
-  const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
-  if (response.ok) return body;
-  const refusal = refusals[response.status] ?? null;
-  throw new TransportError(`node ${name} answered ${response.status}`, { refusal });
+    const response = await stub.fetch(urlOf(path), { method: "POST", ...carried, signal });
+    const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
+    if (response.ok) return decode(body);
+    const refusal = refusals[response.status] ?? null;
+    throw new TransportError(`node ${name} answered ${response.status}`, { refusal });
+  };
+  return reach(`node ${name}`, timeoutMs, use, after);
 }
 
 /** Why a node refuses a request, by the status of its answer. Nothing has happened. */
@@ -269,7 +257,7 @@ export function pathOf({ url }: globalThis.Request): string {
   return url.slice(origin.length, query === -1 ? undefined : query);
 }
 
-const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes)) as T;
+const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes) || "null") as T;
 
 /** A body of up to this many bytes travels in a header: a body stream each way costs more than the rest of the call. */
 const bytesMax = 2_048;
@@ -279,6 +267,12 @@ const header = "Short-Body";
 /** The headers that carry a body; null if it is too long for them. */
 export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | null {
   return body.length > bytesMax ? null : { [header]: body.toBase64() };
+}
+
+/** How a call carries its body: in the headers if it is short. */
+function carrying(body: Uint8Array): RequestInit {
+  const headers = inHeaders(body);
+  return headers === null ? { body } : { headers };
 }
 
 /** The body in a message's headers; null if it has none there. */

@@ -1,6 +1,6 @@
+import { stubOf } from "./calls.ts";
 import type { SubscriptionDelays } from "./status.ts";
-import { inTime } from "./time.ts";
-import { TransportError, toTransportError } from "./transport-error.ts";
+import { reach, TransportError } from "./transport-error.ts";
 
 /** The paths of the object that delivers for a cluster's subscriptions. No route from outside leads to them. */
 export const delivererPaths = {
@@ -48,7 +48,7 @@ export class NewsLink {
   async tell(names: readonly string[] | null): Promise<void> {
     const isKept = this.#stub !== null;
     // The request that made the first subscription has placed the deliverer already.
-    this.#stub ??= stubOf(this.#deliverers, { name: this.#cluster, regions: [] });
+    this.#stub ??= stubOf(this.#deliverers, this.#cluster);
     try {
       const { ok } = await post(this.#stub, this.#cluster, delivererPaths.news, names, newsTimeoutMs);
       if (!ok) throw new TransportError(`the deliverer of ${this.#cluster} took no news`);
@@ -140,33 +140,15 @@ export async function askDeliverer(
 ): Promise<Response> {
   // The runtime must not repeat an operation: see decision 22.
   const retry = path === delivererPaths.operation ? { maxRetries: 0 } : {};
-  return post(stubOf(deliverers, cluster, retry), cluster.name, path, body, timeoutMs);
+  const stub = stubOf(deliverers, cluster.name, cluster.regions[0], retry);
+  return post(stub, cluster.name, path, body, timeoutMs);
 }
 
-function stubOf(
-  deliverers: DurableObjectNamespace,
-  { name, regions: [region] }: DeliveredCluster,
-  retry: DurableObjectRetryOptions = {},
-) {
-  const hint = region === undefined ? {} : { locationHint: region as DurableObjectLocationHint };
-  return deliverers.get(deliverers.idFromName(name), { ...hint, retry });
-}
-
-async function post(
-  stub: DurableObjectStub,
-  name: string,
-  path: string,
-  body: unknown,
-  timeoutMs: number,
-): Promise<Response> {
-  try {
-    return await inTime(timeoutMs, async (signal) => {
-      const init = { method: "POST", body: JSON.stringify(body), signal };
-      const response = await stub.fetch(`https://deliverer${path}`, init);
-      // Reads the whole answer, so that the time limit covers it.
-      return new Response(response.status === 204 ? null : await response.text(), response);
-    });
-  } catch (error) {
-    throw toTransportError(error, `the deliverer of ${name}`);
-  }
+function post(stub: DurableObjectStub, name: string, path: string, body: unknown, timeoutMs: number) {
+  return reach(`the deliverer of ${name}`, timeoutMs, async (signal) => {
+    const init = { method: "POST", body: JSON.stringify(body), signal };
+    const response = await stub.fetch(`https://deliverer${path}`, init);
+    // Reads the whole answer, so that the time limit covers it.
+    return new Response(response.status === 204 ? null : await response.text(), response);
+  });
 }

@@ -13,7 +13,11 @@ export type Request = Carried &
   (
     | CommandRequest
     | CommandsRequest
-    | ReadIndexRequest
+    /**
+     * Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). `asker` is the follower
+     * that asks, with its term. It is absent if the request only wakes the leader.
+     */
+    | { readonly kind: "read-index"; readonly asker?: Asker }
     | TransferRequest
     | MembersRequest
     | RecoverRequest
@@ -55,13 +59,6 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   readonly near?: NodeId;
 }
 
-/** Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). */
-export interface ReadIndexRequest {
-  readonly kind: "read-index";
-  /** The follower that asks, with its term. Absent if the request only wakes the leader. */
-  readonly asker?: Asker;
-}
-
 /** Asks the leader to hand over to a peer. Asking twice has the same effect as asking once. */
 export interface TransferRequest {
   readonly kind: "transfer";
@@ -93,16 +90,18 @@ export interface QueryRequest<Q extends Query = Query> {
 
 export type Query =
   | PageQuery
-  | DescribeQuery
-  | EndsQuery
-  | NamesQuery
+  | { readonly kind: "describe"; readonly name: string }
+  /** Where many logs begin and end. */
+  | { readonly kind: "ends"; readonly names: readonly string[] }
+  | ({ readonly kind: "names" } & Listing)
   | LogsQuery
   | DocumentsQuery
   | RowsQuery
   | ArchivedQuery
   | ExportQuery
   | UsageQuery
-  | QuotasQuery;
+  /** The stored limits that apply to a tenant. */
+  | { readonly kind: "quotas"; readonly tenant: string };
 
 export interface PageQuery {
   readonly kind: "page";
@@ -127,43 +126,26 @@ export type PageStart =
   | { readonly at: "last"; readonly count: number }
   | { readonly at: "time"; readonly timestamp: number };
 
-export interface DescribeQuery {
-  readonly kind: "describe";
-  readonly name: string;
-}
-
-/** Where many logs begin and end. */
-export interface EndsQuery {
-  readonly kind: "ends";
-  readonly names: readonly string[];
-}
-
-export interface NamesQuery {
-  readonly kind: "names";
+/** Which names or keys a query lists. */
+interface Listing {
   readonly prefix: string;
   readonly after: string | null;
   readonly limit: number;
 }
 
 /** Logs with their descriptions, in the order of their names. */
-export interface LogsQuery {
+export interface LogsQuery extends Listing {
   readonly kind: "logs";
-  readonly prefix: string;
   /** Only names that contain this text, in upper or lower case. */
   readonly contains: string;
   /** Only the newest forks of the log with this name; null: all logs. */
   readonly forksOf: string | null;
-  readonly after: string | null;
-  readonly limit: number;
 }
 
 /** The documents of a log, in the order of their keys. */
-export interface DocumentsQuery {
+export interface DocumentsQuery extends Listing {
   readonly kind: "documents";
   readonly name: string;
-  readonly prefix: string;
-  readonly after: string | null;
-  readonly limit: number;
 }
 
 /** The rows of all logs after an index, for a backup. */
@@ -201,17 +183,12 @@ export interface UsageQuery {
   readonly after: string | null;
 }
 
-/** The stored limits that apply to a tenant. */
-export interface QuotasQuery {
-  readonly kind: "quotas";
-  readonly tenant: string;
-}
-
 export type Answer =
   | OutcomeAnswer
   | OutcomesAnswer
-  | ReadIndexAnswer
-  | TransferAnswer
+  | { readonly kind: "read-index"; readonly index: Index }
+  /** The leader has begun to hand over, or is the target itself. The status shows the result. */
+  | { readonly kind: "transferring" }
   | MembersAnswer
   | MembersRefused
   | RecoverRefused
@@ -227,16 +204,6 @@ export interface OutcomeAnswer<O extends Outcome = Outcome> {
 export interface OutcomesAnswer<O extends Outcome = Outcome> {
   readonly kind: "outcomes";
   readonly answers: readonly (OutcomeAnswer<O> | Failure)[];
-}
-
-export interface ReadIndexAnswer {
-  readonly kind: "read-index";
-  readonly index: Index;
-}
-
-/** The leader has begun to hand over, or is the target itself. The status shows the result. */
-export interface TransferAnswer {
-  readonly kind: "transferring";
 }
 
 /** The first step of a change is committed, and the others follow by themselves. Or a forced recovery is committed. */
@@ -275,7 +242,8 @@ export interface QueryAnswer<R extends QueryResult = QueryResult> {
 export type QueryResult =
   | Page
   | Description
-  | Ends
+  /** The ends of logs, in the order of the request. Logs that do not exist, or are still being restored, are left out. */
+  | { readonly kind: "ends"; readonly ends: readonly LogEnds[] }
   | Names
   | Logs
   | Documents
@@ -283,7 +251,7 @@ export type QueryResult =
   | Archived
   | Exported
   | UsagePart
-  | StoredQuotas
+  | { readonly kind: "quotas"; readonly quotas: readonly Quota[] }
   | NoLog;
 
 export interface UsagePart extends Usage {
@@ -292,11 +260,6 @@ export interface UsagePart extends Usage {
   readonly rows: number;
   /** There may be more after this name; null: there are none. */
   readonly next: string | null;
-}
-
-export interface StoredQuotas {
-  readonly kind: "quotas";
-  readonly quotas: readonly Quota[];
 }
 
 /** `log-gone`: deleted, but forks still need it. */
@@ -331,12 +294,6 @@ export interface Description {
   readonly state: LogState;
   /** Timestamp of the log's last entry, ms since the epoch. */
   readonly timestamp: number;
-}
-
-/** The ends of logs, in the order of the request. Logs that do not exist, or are still being restored, are left out. */
-export interface Ends {
-  readonly kind: "ends";
-  readonly ends: readonly LogEnds[];
 }
 
 export interface LogEnds {

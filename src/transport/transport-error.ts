@@ -1,5 +1,6 @@
 import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
 import type { FailureReason } from "./protocol.ts";
+import { type After, inTime } from "./time.ts";
 
 interface TransportErrorOptions extends ErrorOptions {
   readonly refusal?: FailureReason | null;
@@ -39,8 +40,22 @@ interface StubError {
   readonly remote?: boolean;
 }
 
-/** Classifies and logs errors of a stub's `fetch`, and answers that can't be decoded. `callee`: such as "node main/1". */
-export function toTransportError(error: unknown, callee: string): TransportError {
+/** Makes a call to an object, as `inTime` does. Throws `TransportError`. `callee`: such as "node main/1". */
+export async function reach<T>(
+  callee: string,
+  timeoutMs: number,
+  use: (signal: AbortSignal) => Promise<T>,
+  after?: After,
+): Promise<T> {
+  try {
+    return await inTime(timeoutMs, use, after);
+  } catch (error) {
+    throw toTransportError(error, callee);
+  }
+}
+
+/** Classifies and logs errors of a stub's `fetch`, and answers that can't be decoded. */
+function toTransportError(error: unknown, callee: string): TransportError {
   if (error instanceof TransportError) return error;
   const { overloaded = false, retryable = false, durableObjectReset = false } = (error ?? {}) as StubError;
   const linkBroke = !overloaded && (retryable || durableObjectReset);
