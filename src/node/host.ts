@@ -1,4 +1,5 @@
 import type { Message } from "../raft/messages.ts";
+import type { Raft } from "../raft/raft.ts";
 import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
@@ -37,6 +38,18 @@ export interface Host {
   readonly trace: RaftTrace | null;
   /** Calls `run` after `ms`, unless cancelled. For time limits of requests. Lost with the object. */
   after(ms: number, run: () => void): () => void;
+}
+
+/** What a node's drive loop gives to its chores and to its requests. */
+export interface NodeParts {
+  readonly host: Host;
+  readonly raft: Raft;
+  /** Unlike the host's storage, this one also shows the entries that the current cycle has not written yet. */
+  readonly storage: Storage;
+  /** Runs an input in the next cycle. */
+  readonly enter: (input: () => void) => void;
+  /** Milliseconds on the clock of `raft`. */
+  readonly now: () => number;
 }
 
 /**

@@ -5,7 +5,6 @@ import { type Persist, voidsMark } from "../raft/ready.ts";
 import type { State } from "../raft/state.ts";
 import type { NodeId } from "../raft/types.ts";
 import { lowered } from "../soft-invariant.ts";
-import type { Database, SqlCursor, SqlValue } from "../storage/database.ts";
 import {
   type Answer,
   type Failure,
@@ -29,18 +28,20 @@ export class NodeCounters implements Counters {
   calls = 0;
   rows = 0;
   readonly #now: () => number;
-  readonly #appends = new Histogram();
-  readonly #reads = new Histogram();
-  #records = 0;
-  #recordBytes = 0;
-  readonly #refusals: Record<string, number> = {};
-  /** Each reason starts at 0. Otherwise Prometheus misses its first increase. */
-  readonly #failures = zeros(failureReasons);
-  readonly #lostCalls: Record<NodeId, number> = {};
-  #snapshotSegments = 0;
-  #elections = 0;
-  #leaderChanges = 0;
-  #leaderlessMs = 0;
+  readonly #counts = {
+    appends: new Histogram(),
+    reads: new Histogram(),
+    records: 0,
+    recordBytes: 0,
+    refusals: {},
+    /** Each reason starts at 0. Otherwise Prometheus misses its first increase. */
+    failures: zeros(failureReasons),
+    lostCalls: {},
+    snapshotSegments: 0,
+    elections: 0,
+    leaderChanges: 0,
+    leaderlessMs: 0,
+  };
   /** When the node lost its leader. Null: it knows one. */
   #leaderlessSince: number | null = null;
   /** The last term in which the node was a candidate; 0: none. */
@@ -53,32 +54,22 @@ export class NodeCounters implements Counters {
     this.#now = now;
   }
 
-  /** The counts so far. The lost calls of each present peer start at 0, for the same reason as `#failures`. */
+  /** The counts so far. The lost calls of each present peer start at 0, for the same reason as the failures. */
   measures({ id, configuration }: State) {
     const peers = membersOf(configuration).filter((peer) => peer !== id);
-    return {
-      appends: this.#appends,
-      reads: this.#reads,
-      records: this.#records,
-      recordBytes: this.#recordBytes,
-      refusals: this.#refusals,
-      failures: this.#failures,
-      lostCalls: { ...zeros(peers), ...this.#lostCalls },
-      snapshotSegments: this.#snapshotSegments,
-      elections: this.#elections,
-      leaderChanges: this.#leaderChanges,
-      leaderlessMs: this.#leaderlessMs + msSince(this.#leaderlessSince, this.#now()),
-    } satisfies Partial<MemberMeasures>;
+    const lostCalls = { ...zeros(peers), ...this.#counts.lostCalls };
+    const leaderlessMs = this.#counts.leaderlessMs + msSince(this.#leaderlessSince, this.#now());
+    return { ...this.#counts, lostCalls, leaderlessMs } satisfies Partial<MemberMeasures>;
   }
 
   sent(messages: readonly Message[]): void {
     this.calls += 1;
-    for (const { type } of messages) if (type === "InstallSnapshot") this.#snapshotSegments += 1;
+    for (const { type } of messages) if (type === "InstallSnapshot") this.#counts.snapshotSegments += 1;
   }
 
   /** A call to this peer got no answer. */
   lost(peer: NodeId): void {
-    increment(this.#lostCalls, peer);
+    increment(this.#counts.lostCalls, peer);
   }
 
   /** Counts the rows of a write. Hard state, the sleep mark and the snapshot's mark share one row. */
@@ -94,17 +85,17 @@ export class NodeCounters implements Counters {
     const now = this.#now();
     if (role.name === "candidate" && this.#ownTerm !== currentTerm) {
       this.#ownTerm = currentTerm;
-      this.#elections += 1;
+      this.#counts.elections += 1;
     }
     if (leader === null) {
       this.#leaderlessSince ??= now;
       return;
     }
-    this.#leaderlessMs += msSince(this.#leaderlessSince, now);
+    this.#counts.leaderlessMs += msSince(this.#leaderlessSince, now);
     this.#leaderlessSince = null;
     if (this.#ledTerm === currentTerm) return;
     // Objects start often, so the first leader that an instance hears of is not a change.
-    if (this.#ledTerm !== 0) this.#leaderChanges += 1;
+    if (this.#ledTerm !== 0) this.#counts.leaderChanges += 1;
     this.#ledTerm = currentTerm;
   }
 
@@ -115,7 +106,7 @@ export class NodeCounters implements Counters {
       isHandedOn: false,
       answer: (answer) => {
         const ms = msSince(arrivedAt, this.#now());
-        if (answer.kind === "failure") increment(this.#failures, answer.reason);
+        if (answer.kind === "failure") increment(this.#counts.failures, answer.reason);
         else if (!measured.isHandedOn) this.#served(request, answer, ms);
         give(answer);
       },
@@ -125,7 +116,7 @@ export class NodeCounters implements Counters {
 
   #served(request: Request, answer: Answer, ms: number): void {
     if (request.kind === "query") {
-      if (request.query.kind !== "page" || request.query.waitMs === 0) this.#reads.add(ms);
+      if (request.query.kind !== "page" || request.query.waitMs === 0) this.#counts.reads.add(ms);
     } else if (request.kind === "command" && answer.kind === "outcome") {
       this.#decided(request.command, answer, ms);
     } else if (request.kind === "commands" && answer.kind === "outcomes") {
@@ -134,17 +125,18 @@ export class NodeCounters implements Counters {
   }
 
   #decided(command: Command | undefined, answer: OutcomeAnswer | Failure, ms: number): void {
-    if (answer.kind === "failure") increment(this.#failures, answer.reason);
-    else if (answer.outcome.kind === "refused") increment(this.#refusals, answer.outcome.refusal.reason);
+    if (answer.kind === "failure") increment(this.#counts.failures, answer.reason);
+    else if (answer.outcome.kind === "refused")
+      increment(this.#counts.refusals, answer.outcome.refusal.reason);
     else if (command !== undefined) this.#done(command, answer, ms);
   }
 
   #done(command: Command, answer: OutcomeAnswer, ms: number): void {
-    if (command.kind === "append") this.#appends.add(ms);
+    if (command.kind === "append") this.#counts.appends.add(ms);
     const batch = newBatch(command, answer);
     if (batch === null) return;
-    this.#records += batch.count;
-    this.#recordBytes += batch.records.byteLength;
+    this.#counts.records += batch.count;
+    this.#counts.recordBytes += batch.records.byteLength;
   }
 }
 
@@ -184,17 +176,6 @@ class Histogram implements Durations {
 
 /** The round trip to a peer is the shortest of its last `callsMax` calls. Longer calls include a disk or a busy node. */
 const callsMax = 16;
-
-/** The storage of a Durable Object, whose cursors say what is billed. */
-interface BilledDatabase extends Database {
-  readonly sql: {
-    exec<T extends Record<string, SqlValue>>(
-      query: string,
-      ...bindings: (SqlValue | ArrayBufferView)[]
-    ): SqlCursor<T> & { readonly rowsWritten: number };
-    readonly databaseSize: number;
-  };
-}
 
 /** Counts what only a node's Durable Object sees: what Cloudflare bills, and how long calls to peers take. */
 export class ObjectCounters {
@@ -253,25 +234,6 @@ export class ObjectCounters {
         this.#activeSince = null;
       }
     }
-  }
-
-  /** Wraps the storage, to count its rows. A statement that writes has run to its end when `exec` returns. */
-  counting(storage: BilledDatabase): Database {
-    const { sql } = storage;
-    return {
-      sql: {
-        exec: (query, ...bindings) => {
-          const cursor = sql.exec<never>(query, ...bindings);
-          this.rowsWritten += cursor.rowsWritten;
-          return cursor;
-        },
-        get databaseSize() {
-          return sql.databaseSize;
-        },
-      },
-      kv: storage.kv,
-      transactionSync: (body) => storage.transactionSync(body),
-    };
   }
 }
 

@@ -23,7 +23,7 @@ import { Placement, rankIn } from "./chores/placement.ts";
 import { Scrubber } from "./chores/scrubber.ts";
 import { StorageLimit } from "./chores/storage-limit.ts";
 import { Sweeper } from "./chores/sweeper.ts";
-import type { Host } from "./host.ts";
+import type { Host, NodeParts } from "./host.ts";
 import { NodeCounters } from "./measures.ts";
 import type { NodeOptions } from "./options.ts";
 import { type MessageReply, Outbox } from "./outbox.ts";
@@ -35,7 +35,7 @@ import { Quotas } from "./requests/quotas.ts";
 import { openRequest } from "./requests/serve.ts";
 import { serveJoining } from "./requests/serve-command.ts";
 import { withConsistency } from "./requests/serve-query.ts";
-import { Readers, Settlement, type Ticket, Waiting } from "./requests/waiting.ts";
+import { Readers, type Ticket, Waiting } from "./requests/waiting.ts";
 
 /** The pause between two removals of dead rows if nothing else happens, as a share of the heartbeat interval. */
 const removalPause = 1 / 50;
@@ -61,9 +61,8 @@ export class Member {
   readonly #storage: WriteBehind;
   readonly #clock: Clock;
   readonly #load: Load;
-  readonly #waiting = new Waiting();
+  readonly #waiting: Waiting;
   readonly #parts: MemberParts;
-  readonly #settlement: Settlement;
   readonly #log: RecentEntries;
   readonly #logs: RecentLogs;
   readonly #storageLimit: StorageLimit;
@@ -105,47 +104,46 @@ export class Member {
     const { trace } = host;
     const init = { id, options: ranked, base, log: this.#log, random, trace, ...stored };
     this.raft = new Raft(init, this.#clock.now());
-    this.placement = new Placement(this.raft, options, this.now());
-    this.#scrubber = this.#openScrubber(options);
+    const { raft } = this;
+    const node: NodeParts = {
+      host,
+      raft,
+      storage,
+      enter: (input) => this.#enter(input),
+      now: () => this.now(),
+    };
+    this.placement = new Placement(raft, options, this.now());
+    this.#scrubber = new Scrubber(node, options.heartbeatMs);
     const pace = this.#openPace(options);
-    this.replica = new Replica(this.raft, storage, new PartCache(host.archive, pace), this.#scrubber, pace);
+    this.replica = new Replica(raft, storage, new PartCache(host.archive, pace), this.#scrubber, pace);
     const notes = parseNotes(boot.notes);
-    this.#storageLimit = new StorageLimit(this.raft, storage, host.ballast, options.storageBytesMax, notes);
-    this.#compaction = new Compaction(this.raft, storage, options);
-    this.#sweeper = new Sweeper(this.raft, storage, notes);
-    this.#archiving = this.#openArchive(options, notes);
-    this.#notifier = new Notifier(this.raft, host, notes, () => this.#enter(() => {}));
-    this.#briefWake = new BriefWake(this.raft, host, options.heartbeatMs, () => this.armAlarm());
+    this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, notes);
+    this.#compaction = new Compaction(raft, storage, options);
+    this.#sweeper = new Sweeper(raft, storage, notes);
+    this.#archiving = this.#openArchive(node, options, notes);
+    this.#notifier = new Notifier(raft, host, notes, () => this.#enter(() => {}));
+    this.#briefWake = new BriefWake(raft, host, options.heartbeatMs, () => this.armAlarm());
     this.counters = new NodeCounters(() => host.now());
     // A node that starts asleep knows its leader already.
-    this.counters.watchLeader(this.raft.state);
-    this.#settlement = new Settlement(this.raft, storage, this.#waiting);
-    this.#logs = new RecentLogs(this.raft, storage);
-    const { raft, placement, counters, replica } = this;
-    const waiting = this.#waiting;
-    this.readers = new Readers(
-      { raft, host, load: this.#load, waiting, counters },
-      options.electionTimeoutMs,
-    );
+    this.counters.watchLeader(raft.state);
+    this.#waiting = new Waiting(node);
+    this.#logs = new RecentLogs(raft, storage);
     this.#parts = {
-      host,
-      storage,
-      raft,
-      replica,
+      ...node,
+      replica: this.replica,
       pace,
-      placement,
-      counters,
-      waiting,
+      placement: this.placement,
+      counters: this.counters,
+      waiting: this.#waiting,
       intact: this.#scrubber.intact,
       storageLimit: this.#storageLimit,
       notifier: this.#notifier,
       logs: this.#logs,
       quotas: new Quotas(raft, storage, this.#logs, pace, notes),
       joining: [],
-      enter: (input) => this.#enter(input),
       write: () => this.#take(null),
-      now: () => this.now(),
     };
+    this.readers = new Readers({ ...this.#parts, load: this.#load }, options.electionTimeoutMs);
   }
 
   /** Milliseconds on the clock of `raft`. */
@@ -155,10 +153,11 @@ export class Member {
 
   /** The work under way. */
   get load(): LoadStatus {
-    const { requests, readers, bytes: queuedBytes } = this.#load;
+    const { requests, bytes } = this.#load;
     const { role } = this.raft.state;
+    const readers = Math.max(this.#load.readers.total, this.#waiting.unconfirmed);
     const uncommittedBytes = role.name === "leader" ? role.proposals.bytes : 0;
-    return { requests, readers: Math.max(readers, this.#waiting.unconfirmed), queuedBytes, uncommittedBytes };
+    return { requests: requests.total, readers, queuedBytes: bytes.total, uncommittedBytes };
   }
 
   /** What the node has counted since it started. */
@@ -272,19 +271,11 @@ export class Member {
     });
   }
 
-  #openScrubber({ heartbeatMs }: NodeOptions): Scrubber {
-    const [host, raft, storage, now] = [this.#host, this.raft, this.#storage, () => this.now()];
-    return new Scrubber({ host, raft, storage, heartbeatMs, now, enter: (input) => this.#enter(input) });
-  }
-
-  #openArchive({ archive }: NodeOptions, notes: Notes): readonly [Archiver, Reclaimer] | readonly [] {
+  #openArchive(node: NodeParts, { archive }: NodeOptions, notes: Notes): [Archiver, Reclaimer] | [] {
     const { archive: store } = this.#host;
     if (store === null) return [];
-    const [host, raft, storage, now] = [this.#host, this.raft, this.#storage, () => this.now()];
     const propose = (entry: LogEntry): boolean => this.#proposeOwn(entry);
-    const { intact } = this.#scrubber;
-    const enter = (input: Input): void => this.#enter(input);
-    const parts = { host, raft, storage, store, now, propose, intact, enter };
+    const parts = { ...node, store, propose, intact: this.#scrubber.intact };
     return [new Archiver(parts, archive, notes), new Reclaimer(parts, archive, notes)];
   }
 
@@ -354,7 +345,7 @@ export class Member {
     this.#storageLimit.review(this.now());
     if (this.#wrote === "before" || this.#wrote === "behind") this.#awaitDisk();
     outbox.reply();
-    this.#settlement.settle(outbox.reads);
+    this.#waiting.settle(outbox.reads);
     this.counters.watchLeader(this.raft.state);
     this.readers.review();
     this.#scrubber.review();

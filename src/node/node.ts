@@ -11,7 +11,6 @@ import {
 } from "../raft/configuration.ts";
 import { newestFormat } from "../raft/format.ts";
 import type { Message } from "../raft/messages.ts";
-import type { Leader } from "../raft/state.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
 import type { Answer, Members, Request } from "../transport/protocol.ts";
@@ -145,79 +144,52 @@ export class Node {
   }
 }
 
-/** The status of a node. A node that is only prepared shows what it has stored. */
+/** The status of a node. A node that is only prepared has no `member`, and shows what it has stored. */
 function statusOf(boot: Boot, member: Member | null, clock: number): Status {
-  if (member === null) return silentStatus(boot, clock);
   const { identity, phase } = boot;
-  const { state, corruptEntries } = member.raft;
-  const { currentTerm, leader, commitIndex, lastIndex, lastTerm, configuration, configurationIndex } = state;
-  const { role } = state;
-  const peers =
-    role.name === "leader" ? membersOf(configuration).map((id) => peerStatus(member, role, id)) : [];
-  const { followsWriters, handedOver } = member.placement;
-  const { alarms, calls, rows } = member.counters;
+  const state = member?.raft.state;
+  const { configuration, configurationIndex } = state ?? identity;
+  const { lastIndex, lastTerm, snapshot } = state ?? boot;
+  const { alarms = 0, calls = 0, rows = 0 } = member?.counters ?? {};
   // Spreads are slow, and the simulator asks for the status after every step.
   return {
     identity,
     phase,
     clock,
-    role: role.name,
+    role: state?.role.name ?? "follower",
     format: newestFormat,
-    peers,
+    peers: member === null ? [] : peersOf(member),
     configuration,
     configurationIndex,
-    load: member.load,
-    followsWriters,
-    handedOver,
-    currentTerm,
-    leader,
-    commitIndex,
+    load: member?.load ?? { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 },
+    followsWriters: member?.placement.followsWriters ?? false,
+    handedOver: member?.placement.handedOver ?? null,
+    currentTerm: (state ?? boot.hardState).currentTerm,
+    leader: state?.leader ?? null,
+    commitIndex: state?.commitIndex ?? 0,
     lastIndex,
     lastTerm,
-    snapshotIndex: state.snapshot.index,
-    corruptEntries,
-    asleep: state.sleepMark !== null,
+    snapshotIndex: snapshot.index,
+    corruptEntries: member?.raft.corruptEntries ?? 0,
+    asleep: state !== undefined && state.sleepMark !== null,
     counters: { alarms, calls, rows },
   };
 }
 
-function silentStatus(boot: Boot, clock: number): Status {
-  const { identity, phase, hardState, lastIndex, lastTerm, snapshot } = boot;
-  const { configuration, configurationIndex } = identity;
-  return {
-    identity,
-    phase,
-    clock,
-    configuration,
-    configurationIndex,
-    lastIndex,
-    lastTerm,
-    role: "follower",
-    format: newestFormat,
-    peers: [],
-    load: { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 },
-    followsWriters: false,
-    handedOver: null,
-    currentTerm: hardState.currentTerm,
-    leader: null,
-    commitIndex: 0,
-    snapshotIndex: snapshot.index,
-    corruptEntries: 0,
-    asleep: false,
-    counters: { alarms: 0, calls: 0, rows: 0 },
-  };
-}
-
 /** Only a leader knows the state of its peers. */
-function peerStatus(member: Member, role: Leader, id: NodeId): PeerStatus {
-  const { lastIndex, configuration } = member.raft.state;
-  const region = configuration.regions[id] ?? "";
-  const progress = role.peers.get(id);
-  const matchIndex = progress?.matchIndex ?? role.durableIndex;
-  const silentMs = progress === undefined ? null : member.now() - progress.ackedAt;
-  const mode = progress?.mode ?? null;
-  const part = partOf(configuration, id);
-  const caughtUp = part !== "learner" || role.catchUps.get(id)?.isDone === true;
-  const appendShare = member.placement.shareOf(id);
-  return { id, region, part, matchIndex, lag: lastIndex - matchIndex, silentMs, mode, caughtUp, appendShare };
+function peersOf(member: Member): readonly PeerStatus[] {
+  const { role, lastIndex, configuration } = member.raft.state;
+  if (role.name !== "leader") return [];
+  return membersOf(configuration).map((id) => {
+    const region = configuration.regions[id] ?? "";
+    const progress = role.peers.get(id);
+    const matchIndex = progress?.matchIndex ?? role.durableIndex;
+    const silentMs = progress === undefined ? null : member.now() - progress.ackedAt;
+    const mode = progress?.mode ?? null;
+    const part = partOf(configuration, id);
+    const caughtUp = part !== "learner" || role.catchUps.get(id)?.isDone === true;
+    const appendShare = member.placement.shareOf(id);
+    const lag = lastIndex - matchIndex;
+    return { id, region, part, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
+  });
 }

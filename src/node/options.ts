@@ -4,27 +4,13 @@ import { ELECTION_TIMEOUT_MS } from "../transport/time.ts";
 import type { ArchiveOptions } from "./archive/archiver.ts";
 import type { WriterOptions } from "./chores/writers.ts";
 
-/** The variables of wrangler.toml that a node reads. */
-export interface NodeVars {
-  readonly ELECTION_TIMEOUT_MS: string;
-  readonly HEARTBEAT_MS: string;
-  /** Location hints, separated by commas, the best first. */
-  readonly LEADER_REGIONS: string;
-  /** "on" or "off". */
-  readonly FOLLOW_WRITERS: string;
-  readonly WRITERS_WINDOW_MS: string;
-  readonly SLEEP_AFTER_MS: string;
-  readonly TENANT_SHARE: string;
-  readonly STORAGE_MAX_BYTES: string;
-  readonly ARCHIVE_AFTER_BYTES: string;
-  readonly ARCHIVE_VOLUME_BYTES: string;
-}
-
 /** The defaults of the variables. wrangler.toml has the same values, and explains them. */
-const defaults: NodeVars = {
+const defaults = {
   ELECTION_TIMEOUT_MS,
   HEARTBEAT_MS: "500",
+  /** Location hints, separated by commas, the best first. */
   LEADER_REGIONS: "",
+  /** "on" or "off". */
   FOLLOW_WRITERS: "on",
   WRITERS_WINDOW_MS: "10000",
   SLEEP_AFTER_MS: "1000",
@@ -33,6 +19,9 @@ const defaults: NodeVars = {
   ARCHIVE_AFTER_BYTES: "",
   ARCHIVE_VOLUME_BYTES: "8388608",
 };
+
+/** The variables of wrangler.toml that a node reads. */
+export type NodeVars = Readonly<typeof defaults>;
 
 /** Options that are the same for all nodes. The rank of each node follows from its region. */
 export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {

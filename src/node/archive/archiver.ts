@@ -12,13 +12,11 @@ import {
   type VolumePart,
 } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
-import type { Raft } from "../../raft/raft.ts";
 import { type Index, type Term, toIndex } from "../../raft/types.ts";
-import type { Storage } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
 import { Looks, type Notes } from "../chores/notes.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
-import type { Host, ObjectStore } from "../host.ts";
+import type { NodeParts, ObjectStore } from "../host.ts";
 
 /** By how many parts a volume may exceed `volumeBytes`. Entries are larger than their records. */
 const sparePartsMax = 8;
@@ -40,18 +38,11 @@ export interface ArchiveOptions {
 }
 
 /** What the archiver and the reclaimer need from their node. */
-export interface ArchiveParts {
-  readonly raft: Raft;
-  readonly storage: Storage;
-  readonly host: Pick<Host, "now" | "random" | "after">;
+export interface ArchiveParts extends NodeParts {
   readonly store: ObjectStore;
   readonly intact: Scrubber["intact"];
   /** Proposes an entry. False: the leader accepts no more. */
   readonly propose: (entry: LogEntry) => boolean;
-  /** Runs an input in a cycle. */
-  readonly enter: (input: () => void) => void;
-  /** Milliseconds on the clock of `raft`. */
-  readonly now: () => number;
 }
 
 /** The batches of a volume that is due, and the slot of their log. */

@@ -60,8 +60,7 @@ export class Reading {
       records: recordsFrom(from, toStoredBatch(entry)),
       bytes: entry.data.length,
     }));
-    const last = old.at(-1);
-    const end = last === undefined ? from : endOf(last);
+    const end = endOf(old.slice(-1).map(toStoredBatch)) ?? from;
     const left = recordsMax - (end - from);
     if (end < archived || end >= until || left <= 0) return old;
     const bytesLeft = bytesMax - old.reduce((sum, { data }) => sum + data.length, 0);
@@ -105,10 +104,10 @@ export class Reading {
   }
 }
 
-/** The end of the batch that an entry holds. */
-function endOf(entry: Entry): number {
-  const { start, count } = toStoredBatch(entry);
-  return start + count;
+/** The position after the last record; null if there is none. */
+export function endOf(batches: readonly StoredBatch[]): number | null {
+  const last = batches.at(-1);
+  return last === undefined ? null : last.start + last.count;
 }
 
 /** The entries, starting with the batch that holds record `from`. */
@@ -117,7 +116,8 @@ function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] 
   let high = entries.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (endOf(entries[middle] as Entry) > from) high = middle;
+    const { start, count } = toStoredBatch(entries[middle] as Entry);
+    if (start + count > from) high = middle;
     else low = middle + 1;
   }
   return entries.slice(low);

@@ -1,11 +1,10 @@
 import { membersOf } from "../../raft/configuration.ts";
 import { isIntact } from "../../raft/messages.ts";
-import type { Raft } from "../../raft/raft.ts";
 import { type Entry, type Index, type NodeId, toIndex } from "../../raft/types.ts";
-import { type RowPlace, type Storage, StorageError } from "../../storage/contract.ts";
+import { type RowPlace, StorageError } from "../../storage/contract.ts";
 import { hasLostRecords } from "../../storage/row.ts";
 import type { QueryRequest } from "../../transport/protocol.ts";
-import type { Host } from "../host.ts";
+import type { NodeParts } from "../host.ts";
 
 /** The most rows of one check. */
 const rowsMax = 16;
@@ -22,23 +21,13 @@ const retryMs = 10_000;
 /** The most copies that are asked for at a time. */
 const copiesMax = 8;
 
-interface ScrubberParts {
-  readonly raft: Raft;
-  readonly storage: Storage;
-  readonly host: Pick<Host, "now" | "forward">;
-  readonly heartbeatMs: number;
-  /** Runs an input in a cycle. */
-  readonly enter: (input: () => void) => void;
-  /** Milliseconds on the clock of `raft`. */
-  readonly now: () => number;
-}
-
 /**
  * Checks the committed rows of a node that is awake, a few at a time and repeatedly. It repairs a damaged row with the copy
  * of another member: a committed entry is the same at all of them (Log Matching, paper §5.3).
  */
 export class Scrubber {
-  readonly #parts: ScrubberParts;
+  readonly #parts: NodeParts;
+  readonly #everyMs: number;
   #dueAt = 0;
   #hasSlept: boolean;
   /** The last row that was checked. Null: this instance has checked none. */
@@ -55,8 +44,9 @@ export class Scrubber {
   /** How many rows were repaired. */
   repaired = 0;
 
-  constructor(parts: ScrubberParts) {
+  constructor(parts: NodeParts, heartbeatMs: number) {
     this.#parts = parts;
+    this.#everyMs = everyHeartbeats * heartbeatMs;
     this.#hasSlept = parts.raft.state.sleepMark !== null;
   }
 
@@ -103,8 +93,8 @@ export class Scrubber {
 
   /** Checks the next rows. Objects are short-lived, so each instance starts at a random row. The clock is random enough. */
   #check(now: number, commitIndex: Index): void {
-    const { storage, host, heartbeatMs } = this.#parts;
-    this.#dueAt = now + everyHeartbeats * heartbeatMs;
+    const { storage, host } = this.#parts;
+    this.#dueAt = now + this.#everyMs;
     const isFirst = this.#checked === null;
     const last = this.#checked ?? toIndex(Math.floor(host.now()) % commitIndex);
     const after = isFirst || last < this.#passEnd ? last : toIndex(0);
@@ -157,7 +147,7 @@ function describePlace({ name, end }: RowPlace): string {
 }
 
 /** The request for one row. The asked member answers once it knows that the row is committed. */
-function rowAt(index: Index): QueryRequest & { readonly kind: "query" } {
+function rowAt(index: Index): QueryRequest {
   const query = { kind: "rows", after: toIndex(index - 1), bytesMax: 1, countMax: 1 } as const;
   return { kind: "query", query, consistency: "local", minIndex: index };
 }

@@ -4,7 +4,7 @@ import type { Identity } from "../../raft/configuration.ts";
 import type { Message } from "../../raft/messages.ts";
 import { softInvariants } from "../../soft-invariant.ts";
 import type { Storage } from "../../storage/contract.ts";
-import { Ballast, isFullError } from "../../storage/database.ts";
+import { Ballast, type Database, isFullError } from "../../storage/database.ts";
 import { SqliteStorage } from "../../storage/sqlite.ts";
 import { accountLimitIn } from "../../transport/account-limit.ts";
 import { bodyInHeaders, type Deletion, inHeaders, pathOf, paths } from "../../transport/calls.ts";
@@ -78,7 +78,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const host = new ObjectHost({
       counters: this.#counters,
       storage: this.openStorage(),
-      ballast: new Ballast(this.#counters.counting(ctx.storage).sql, endedFull.delete(ctx.id.toString())),
+      ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
       nodes: env.NODES,
       deliverers: env.DELIVERERS,
@@ -109,7 +109,27 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   /** Where this node keeps its state. */
   protected openStorage(): Storage {
-    return new SqliteStorage(this.#counters.counting(this.ctx.storage));
+    return new SqliteStorage(this.#counted());
+  }
+
+  /** The object's storage, wrapped to count its rows. A statement that writes has run to its end when `exec` returns. */
+  #counted(): Database {
+    const { storage } = this.ctx;
+    const { sql } = storage;
+    return {
+      sql: {
+        exec: (query, ...bindings) => {
+          const cursor = sql.exec<never>(query, ...bindings);
+          this.#counters.rowsWritten += cursor.rowsWritten;
+          return cursor;
+        },
+        get databaseSize() {
+          return sql.databaseSize;
+        },
+      },
+      kv: storage.kv,
+      transactionSync: (body) => storage.transactionSync(body),
+    };
   }
 
   #setAlarm(at: number): void {

@@ -5,7 +5,7 @@ import type { Span } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
 import { firstNeeded, isHeld, type Life, type LogView } from "../../log/view.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
-import type { DocumentRange, LogHead, Storage } from "../../storage/contract.ts";
+import type { DocumentRange, LogHead, Room, Storage } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
 import type {
   Archived,
@@ -27,7 +27,7 @@ import type {
   RowsQuery,
 } from "../../transport/protocol.ts";
 import { PartCache } from "../archive/part-cache.ts";
-import { lost, PartsMissing, Reading } from "../archive/reading.ts";
+import { endOf, lost, PartsMissing, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
 
 /** The most names that one answer scans. Meanwhile the node does nothing else. */
@@ -241,13 +241,8 @@ function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: numbe
   return null;
 }
 
-interface PageBounds {
-  readonly recordsMax: number;
-  readonly bytesMax: number;
-}
-
 /** Batches from several consecutive spans, cut at the end of each span. Returns at least one batch, if any exists. */
-function readSpans(reading: Reading, spans: readonly HeldSpan[], room: PageBounds): readonly StoredBatch[] {
+function readSpans(reading: Reading, spans: readonly HeldSpan[], room: Room): readonly StoredBatch[] {
   const batches: StoredBatch[] = [];
   let { recordsMax, bytesMax } = room;
   for (const { log, from, until, archived } of spans) {
@@ -278,10 +273,4 @@ function requireDense(log: LogId, from: number, batches: readonly StoredBatch[])
 function cutAt(until: number, batch: StoredBatch): StoredBatch {
   const count = Math.min(batch.count, until - batch.start);
   return count === batch.count ? batch : { ...batch, count };
-}
-
-/** The position after the last record; null if there is none. */
-function endOf(batches: readonly StoredBatch[]): number | null {
-  const last = batches.at(-1);
-  return last === undefined ? null : last.start + last.count;
 }

@@ -1,9 +1,7 @@
 import type { Quota } from "../../log/documents.ts";
 import type { AppendCommand } from "../../log/types.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { Asker } from "../../raft/state.ts";
 import type { Index, NodeId, Term } from "../../raft/types.ts";
-import type { Storage } from "../../storage/contract.ts";
 import type { Pace } from "../../transport/pace.ts";
 import type {
   Answer,
@@ -17,7 +15,7 @@ import type { Notifier } from "../chores/notifier.ts";
 import type { Placement } from "../chores/placement.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 import type { StorageLimit } from "../chores/storage-limit.ts";
-import type { Host } from "../host.ts";
+import type { NodeParts } from "../host.ts";
 import type { NodeCounters } from "../measures.ts";
 import type { RecentLogs } from "../reading/recent.ts";
 import type { Replica } from "../reading/replica.ts";
@@ -51,12 +49,9 @@ export interface Caller {
 }
 
 /** The parts of the node that requests go through. */
-export interface MemberParts {
-  readonly host: Host;
-  readonly storage: Storage;
+export interface MemberParts extends NodeParts {
   readonly replica: Replica;
   readonly intact: Scrubber["intact"];
-  readonly raft: Raft;
   readonly storageLimit: StorageLimit;
   readonly pace: Pace;
   readonly quotas: Quotas;
@@ -68,12 +63,8 @@ export interface MemberParts {
   readonly logs: RecentLogs;
   /** The appends of the current cycle that are not decided yet. */
   readonly joining: JoiningAppend[];
-  /** Runs an input in the next cycle. */
-  readonly enter: (input: () => void) => void;
   /** Writes what consensus asks for, so that it can continue. */
   readonly write: () => void;
-  /** Milliseconds on the clock of `raft`. */
-  readonly now: () => number;
 }
 
 /** The answer to a request that failed at this node. */
@@ -147,11 +138,13 @@ export function awaitEntry(
   ticket: Ticket,
 ): void {
   ticket.ifLate = () => failure(parts, "outcome-unknown");
-  const settle = (isCommitted: boolean | null): void => {
+  const run = (): void => {
+    // Null: the entry's term is not known any more.
+    const isCommitted = parts.raft.isOfTerm(index, term);
     if (isCommitted === null) ticket.answer(failure(parts, "outcome-unknown"));
     else ticket.answer(isCommitted ? answer : failure(parts, "superseded"));
   };
-  ticket.atEnd(parts.waiting.forEntry({ index, term, settle }));
+  ticket.atEnd(parts.waiting.forEntry({ index, run }));
 }
 
 /**

@@ -18,37 +18,25 @@ interface Admitted {
 
 /** The work under way in one node, which tenants share. */
 export class Load {
+  /** Requests without an answer yet. */
+  readonly requests: Shares;
+  /** The reads among these requests. */
+  readonly readers: Shares;
+  /** Bytes of the commands that wait for their turn or have no answer yet. */
+  readonly bytes: Shares;
   readonly #limits: Limits;
-  readonly #requests: Shares;
-  readonly #readers: Shares;
-  readonly #bytes: Shares;
 
   constructor(limits: Limits) {
     this.#limits = limits;
-    this.#requests = new Shares(limits.requestsMax);
-    this.#readers = new Shares(limits.readersMax);
+    this.requests = new Shares(limits.requestsMax);
+    this.readers = new Shares(limits.readersMax);
     // All tenants together stay below Raft's limit (`uncommittedBytesMax`), which does not tell tenants apart.
-    this.#bytes = new Shares(limits.uncommittedBytesMax / 2);
-  }
-
-  /** Requests without an answer yet. */
-  get requests(): number {
-    return this.#requests.total;
-  }
-
-  /** The reads among these requests. */
-  get readers(): number {
-    return this.#readers.total;
-  }
-
-  /** Bytes of the commands that wait for their turn or have no answer yet. */
-  get bytes(): number {
-    return this.#bytes.total;
+    this.bytes = new Shares(limits.uncommittedBytesMax / 2);
   }
 
   /** What one tenant has under way. */
   of(tenant: string): { readonly requests: number; readonly queuedBytes: number } {
-    return { requests: this.#requests.heldBy(tenant), queuedBytes: this.#bytes.heldBy(tenant) };
+    return { requests: this.requests.heldBy(tenant), queuedBytes: this.bytes.heldBy(tenant) };
   }
 
   /**
@@ -58,32 +46,32 @@ export class Load {
   refusal(request: Request, unconfirmed: number): FailureReason | null {
     const { tenant = "" } = request;
     const { requestsMax, readersMax } = this.#limits;
-    const abandoned = unconfirmed - this.requests;
-    if (abandoned >= requestsMax || !this.#requests.hasRoom(tenant, 1)) return "too-many-requests";
-    if (isReader(request) && (abandoned >= readersMax || !this.#readers.hasRoom(tenant, 1)))
+    const abandoned = unconfirmed - this.requests.total;
+    if (abandoned >= requestsMax || !this.requests.hasRoom(tenant, 1)) return "too-many-requests";
+    if (isReader(request) && (abandoned >= readersMax || !this.readers.hasRoom(tenant, 1)))
       return "too-many-readers";
     const bytes = bytesOf(request);
-    return bytes > 0 && this.bytes > 0 && !this.#bytes.hasRoom(tenant, bytes) ? "busy" : null;
+    return bytes > 0 && this.bytes.total > 0 && !this.bytes.hasRoom(tenant, bytes) ? "busy" : null;
   }
 
   admit(request: Request): Admitted {
     const { tenant = "" } = request;
     const readers = isReader(request) ? 1 : 0;
     const bytes = bytesOf(request);
-    this.#requests.take(tenant, 1);
-    this.#readers.take(tenant, readers);
-    this.#bytes.take(tenant, bytes);
+    this.requests.take(tenant, 1);
+    this.readers.take(tenant, readers);
+    this.bytes.take(tenant, bytes);
     // A request that has timed out stays in memory until its turn comes.
     let isHalfOver = false;
     const over = (): void => {
-      if (isHalfOver) this.#bytes.giveBack(tenant, bytes);
+      if (isHalfOver) this.bytes.giveBack(tenant, bytes);
       isHalfOver = true;
     };
     return {
       served: over,
       answered: () => {
-        this.#requests.giveBack(tenant, 1);
-        this.#readers.giveBack(tenant, readers);
+        this.requests.giveBack(tenant, 1);
+        this.readers.giveBack(tenant, readers);
         over();
       },
     };

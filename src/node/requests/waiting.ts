@@ -1,24 +1,12 @@
 import type { LogId } from "../../log/types.ts";
 import type { Message } from "../../raft/messages.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { ConfirmedRead } from "../../raft/ready.ts";
-import { type Index, type Term, toIndex } from "../../raft/types.ts";
+import { type Index, toIndex } from "../../raft/types.ts";
 import { advanced } from "../../soft-invariant.ts";
-import type { Storage } from "../../storage/contract.ts";
 import type { Answer } from "../../transport/protocol.ts";
-import type { Host } from "../host.ts";
+import type { NodeParts } from "../host.ts";
 import type { NodeCounters } from "../measures.ts";
 import type { Load } from "./load.ts";
-
-/**
- * A request waits for an entry to be committed. `settle` learns whether the entry still has this `term`; null: that is not known
- * any more.
- */
-interface EntryWait {
-  readonly index: Index;
-  readonly term: Term;
-  readonly settle: (isCommitted: boolean | null) => void;
-}
 
 /** A request waits until this index is committed. */
 interface CommitWait {
@@ -35,14 +23,23 @@ interface TailWait {
 /** A read that waits for a majority; `index` is null if this node stopped leading before the read was confirmed. */
 type ReadWait = (index: Index | null) => void;
 
-/** Everything that waits in one node. It is kept only in memory. */
+/** Everything that waits in one node: for a confirmed read, a commit, or a change of a log. It is kept only in memory. */
 export class Waiting {
-  readonly #entries = new Set<EntryWait>();
+  readonly #parts: NodeParts;
+  /** Writes that wait for their own entries. */
+  readonly #entries = new Set<CommitWait>();
+  /** Reads that wait for the index that they must see. */
   readonly #commits = new Set<CommitWait>();
   readonly #tails = new Set<TailWait>();
   readonly #reads = new Map<number, ReadWait>();
+  /** The commit index up to which waits for changed logs were notified. */
+  #toldCommit: Index = toIndex(0);
 
-  forEntry(wait: EntryWait): () => void {
+  constructor(parts: NodeParts) {
+    this.#parts = parts;
+  }
+
+  forEntry(wait: CommitWait): () => void {
     return join(this.#entries, wait);
   }
 
@@ -75,33 +72,36 @@ export class Waiting {
     return this.#tails.size > 0;
   }
 
-  confirmRead(context: number, index: Index): void {
-    const wait = this.#reads.get(context);
-    this.#reads.delete(context);
-    wait?.(index);
+  /** Ends the waits that are over. Called after a cycle, with the reads that it confirmed. */
+  settle(reads: readonly ConfirmedRead[]): void {
+    for (const { context, index } of reads) {
+      const wait = this.#reads.get(context);
+      this.#reads.delete(context);
+      wait?.(index);
+    }
+    const { role, commitIndex } = this.#parts.raft.state;
+    if (role.name !== "leader") this.#loseReads();
+    end(this.#entries, ({ index }) => index <= commitIndex);
+    end(this.#commits, ({ index }) => index <= commitIndex);
+    this.#tellTails(commitIndex);
   }
 
   /** This node does not lead any more, so its reads can't be confirmed. */
-  loseReads(): void {
+  #loseReads(): void {
     const waits = [...this.#reads.values()];
     this.#reads.clear();
     for (const wait of waits) wait(null);
   }
 
-  /** Ends the waits up to `commitIndex`. `isOfTerm` says whether the committed entry at an index has this term. */
-  committed(commitIndex: Index, isOfTerm: (index: Index, term: Term) => boolean | null): void {
-    for (const wait of leave(this.#entries, ({ index }) => index <= commitIndex)) {
-      wait.settle(isOfTerm(wait.index, wait.term));
-    }
-    for (const wait of leave(this.#commits, ({ index }) => index <= commitIndex)) wait.run();
-  }
-
-  allChanged(): void {
-    for (const wait of leave(this.#tails, () => true)) wait.run();
-  }
-
-  changed(logs: readonly LogId[]): void {
-    for (const wait of leave(this.#tails, ({ log }) => logs.includes(log))) wait.run();
+  /** Lets requests read again if their log has changed. A snapshot may have changed any log. */
+  #tellTails(commitIndex: Index): void {
+    const told = this.#toldCommit;
+    const { snapshot } = this.#parts.raft.state;
+    if (commitIndex === told || commitIndex < snapshot.readableIndex) return;
+    this.#toldCommit = advanced(told, commitIndex, "the index that requests know");
+    if (!this.hasTails) return;
+    const logs = told < snapshot.index ? null : this.#parts.storage.touched(told, commitIndex);
+    end(this.#tails, ({ log }) => logs === null || logs.includes(log));
   }
 }
 
@@ -110,11 +110,11 @@ function join<T>(waits: Set<T>, wait: T): () => void {
   return () => waits.delete(wait);
 }
 
-/** Removes and returns the waits that are over. All are removed first, because running one may add a new wait. */
-function leave<T>(waits: Set<T>, isOver: (wait: T) => boolean): readonly T[] {
+/** Runs the waits that are over. All are removed first, because running one may add a new wait. */
+function end<T extends { readonly run: () => void }>(waits: Set<T>, isOver: (wait: T) => boolean): void {
   const over = [...waits].filter(isOver);
   for (const wait of over) waits.delete(wait);
-  return over;
+  for (const wait of over) wait.run();
 }
 
 /** One request under way: answered exactly once, in time or by its deadline. */
@@ -148,43 +148,7 @@ export class Ticket {
   }
 }
 
-/** Tells waiting requests of confirmed reads, commits, and changes of logs. */
-export class Settlement {
-  readonly #raft: Raft;
-  readonly #storage: Storage;
-  readonly #waiting: Waiting;
-  /** The commit index up to which waits for changed logs were notified. */
-  #toldCommit: Index = toIndex(0);
-
-  constructor(raft: Raft, storage: Storage, waiting: Waiting) {
-    this.#raft = raft;
-    this.#storage = storage;
-    this.#waiting = waiting;
-  }
-
-  /** Called after a cycle, with the reads that it confirmed. */
-  settle(reads: readonly ConfirmedRead[]): void {
-    for (const { context, index } of reads) this.#waiting.confirmRead(context, index);
-    const { role, commitIndex } = this.#raft.state;
-    if (role.name !== "leader") this.#waiting.loseReads();
-    this.#waiting.committed(commitIndex, (index, term) => this.#raft.isOfTerm(index, term));
-    this.#tellTails(commitIndex);
-  }
-
-  /** Lets requests read again if their log has changed. A snapshot may have changed any log. */
-  #tellTails(commitIndex: Index): void {
-    const told = this.#toldCommit;
-    const { snapshot } = this.#raft.state;
-    if (commitIndex === told || commitIndex < snapshot.readableIndex) return;
-    this.#toldCommit = advanced(told, commitIndex, "the index that requests know");
-    if (told < snapshot.index) this.#waiting.allChanged();
-    else if (this.#waiting.hasTails) this.#waiting.changed(this.#storage.touched(told, commitIndex));
-  }
-}
-
-interface Parts {
-  readonly raft: Raft;
-  readonly host: Host;
+interface Parts extends NodeParts {
   readonly load: Load;
   readonly waiting: Waiting;
   readonly counters: NodeCounters;
@@ -213,7 +177,7 @@ export class Readers {
   /** Call this before consensus handles messages. The answers to them tell the leader whether readers wait. */
   report(messages: readonly Message[]): void {
     const { raft, load, waiting } = this.#parts;
-    const hasReaders = this.#hasTails || load.readers > 0 || waiting.hasEntries;
+    const hasReaders = this.#hasTails || load.readers.total > 0 || waiting.hasEntries;
     raft.expectCommits(hasReaders);
     if (messages.some(({ type }) => type === "AppendEntries")) this.#isTold = hasReaders;
   }

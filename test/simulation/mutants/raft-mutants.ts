@@ -174,13 +174,13 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a request that was answered is still counted",
     file: "src/node/requests/load.ts",
-    original: "this.#requests.giveBack(tenant, 1);",
-    fault: "this.#requests.giveBack(tenant, readers);",
+    original: "this.requests.giveBack(tenant, 1);",
+    fault: "this.requests.giveBack(tenant, readers);",
   },
   {
     name: "a fallen leader's reads wait on",
     file: "src/node/requests/waiting.ts",
-    original: 'if (role.name !== "leader") this.#waiting.loseReads();',
+    original: 'if (role.name !== "leader") this.#loseReads();',
     fault: "",
   },
   {
