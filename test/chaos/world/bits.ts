@@ -1,3 +1,4 @@
+import { toIndex } from "../../../src/raft/types.ts";
 import { intactEntry } from "../../../src/storage/sqlite-entries.ts";
 import type { Random } from "../../simulation/world/random.ts";
 import type { Replica, Row } from "../oracle/judge-replicas.ts";
@@ -40,5 +41,5 @@ const placeOf = ({ idx, checksum }: Row): string => `${idx}:${checksum}`;
 
 function isIntactRow({ idx, term, kind, checksum, data }: Row): boolean {
   const { buffer } = Uint8Array.from(Buffer.from(data, "hex"));
-  return intactEntry([idx, term, kind, checksum, buffer]) !== null;
+  return intactEntry([toIndex(idx), term, kind, checksum, buffer]) !== null;
 }
