@@ -5,70 +5,96 @@ import { finishBody } from "../http/body.ts";
 import { crossOrigin, methodsAt, nativeFace } from "../http/browsers/cross-origin.ts";
 import { guardSiteLogin, refuseForeignPages } from "../http/browsers/origins.ts";
 import { type AppEnv, type Env, prefixOf } from "../http/env.ts";
-import { FaceRouter, LazyApp, type Routes } from "../http/lazy-app.ts";
+import { FaceRouter, LazyApp } from "../http/lazy-app.ts";
 import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { logRequests } from "../http/request-log.ts";
 import { isStreamPath } from "../http/scope.ts";
 import { Admission } from "../routing/admission.ts";
 import type { Api } from "../routing/visit.ts";
+import type { Route } from "./route.ts";
 
-/** Adds the routes of a module. */
-type Add = (routes: Routes, api: Api) => void;
-
-/** Each module with the routes that it serves below `/v1` and below each cluster, in the order of the document. */
-const routesOfLogs: readonly (readonly [string, () => Promise<Add>])[] = [
-  ["put /logs/{log}", async () => (await import("./logs/logs.ts")).createRoute],
-  ["get /logs/{log}", async () => (await import("./logs/logs.ts")).describeRoute],
-  ["get /logs", async () => (await import("./logs/logs.ts")).listRoute],
-  ["post /logs/{log}/fence", async () => (await import("./logs/change.ts")).fenceRoute],
-  ["post /logs/{log}/trim", async () => (await import("./logs/change.ts")).trimRoute],
-  ["post /logs/{log}/close", async () => (await import("./logs/change.ts")).closeRoute],
-  ["delete /logs/{log}", async () => (await import("./logs/logs.ts")).deleteRoute],
-  ["post /logs/{log}/records", async () => (await import("./logs/append.ts")).appendRoute],
-  ["get /logs/{log}/records", async () => (await import("./logs/read.ts")).readRoute],
-  ["get /logs/{log}/export", async () => (await import("./logs/export.ts")).exportRoute],
-  ["get /sessions", async () => (await import("./logs/open-session.ts")).openSessionRoute],
-  ["put /logs/{log}/consumers/{consumer}", async () => (await import("./consumers.ts")).putConsumerRoute],
-  ["get /logs/{log}/consumers/{consumer}", async () => (await import("./consumers.ts")).getConsumerRoute],
-  ["get /logs/{log}/consumers", async () => (await import("./consumers.ts")).listConsumersRoute],
-  [
-    "delete /logs/{log}/consumers/{consumer}",
-    async () => (await import("./consumers.ts")).deleteConsumerRoute,
-  ],
-];
-
+const log = "/v1/logs/{log}";
 const cluster = "/v1/clusters/{cluster}";
 
-const otherRoutes: readonly (readonly [readonly string[], () => Promise<Add>])[] = [
-  [[`put ${cluster}`], async () => (await import("./clusters/clusters.ts")).bootstrapRoute],
-  [[`delete ${cluster}`], async () => (await import("./clusters/clusters.ts")).deleteClusterRoute],
-  [[`post ${cluster}/undelete`], async () => (await import("./clusters/clusters.ts")).undeleteClusterRoute],
-  [[`get ${cluster}`], async () => (await import("./clusters/status.ts")).statusRoute],
-  [["get /v1/clusters"], async () => (await import("./clusters/clusters.ts")).listClustersRoute],
-  [[`post ${cluster}/leader`], async () => (await import("./clusters/leadership.ts")).transferRoute],
-  [[`post ${cluster}/members`], async () => (await import("./clusters/members.ts")).changeMembersRoute],
-  [[`delete ${cluster}/members/{id}`], async () => (await import("./clusters/members.ts")).removeMemberRoute],
-  [
-    [`post ${cluster}/members/{id}/recover`],
-    async () => (await import("./clusters/recovery.ts")).recoverRoute,
-  ],
-  [
-    [`get ${cluster}/tenants`, `get ${cluster}/tenants/{prefix}`, `put ${cluster}/tenants/{prefix}/limits`],
-    async () => (await import("./clusters/tenants.ts")).tenantRoutes,
-  ],
-  [[`get ${cluster}/backup`], async () => (await import("./clusters/backup.ts")).backupRoute],
-  [[`post ${cluster}/restore`], async () => (await import("./clusters/restore.ts")).restoreRoute],
-  [["get /"], async () => (await import("./service/root.ts")).rootRoute],
-  [["get /page/{file}"], async () => (await import("./service/root.ts")).pageFilesRoute],
-  [["get /healthz", "get /readyz"], async () => (await import("./service/about.ts")).healthRoutes],
-  [
-    ["get /metrics", `get ${cluster}/metrics`],
-    async () => (await import("./service/metrics.ts")).metricsRoutes,
-  ],
-  [["post /v1/local/nodes/{id}/abort"], async () => (await import("./clusters/leadership.ts")).abortRoute],
-  [["get /problems", "get /problems/{name}"], async () => (await import("./service/about.ts")).problemRoutes],
-  [[], async () => (await import("./logs/open-session.ts")).describeMessages],
+/** The routes, in the order of the document. Each has the name under which its module exports it, which is its `operationId`. */
+const modules = [
+  routesIn(() => import("./logs/logs.ts"), "logs", {
+    createLog: `put ${log}`,
+    headLog: `head ${log}`,
+    describeLog: `get ${log}`,
+    listLogs: "get /v1/logs",
+    fenceLog: `post ${log}/fence`,
+    trimLog: `post ${log}/trim`,
+    closeLog: `post ${log}/close`,
+    deleteLog: `delete ${log}`,
+  }),
+  routesIn(() => import("./logs/append.ts"), "records", { appendRecords: `post ${log}/records` }),
+  routesIn(() => import("./logs/read.ts"), "records", { readRecords: `get ${log}/records` }),
+  routesIn(() => import("./logs/export.ts"), "records", { exportRecords: `get ${log}/export` }),
+  routesIn(() => import("./logs/open-session.ts"), "records", { openSession: "get /v1/sessions" }),
+  routesIn(() => import("./consumers.ts"), "consumers", {
+    putConsumer: `put ${log}/consumers/{consumer}`,
+    getConsumer: `get ${log}/consumers/{consumer}`,
+    listConsumers: `get ${log}/consumers`,
+    deleteConsumer: `delete ${log}/consumers/{consumer}`,
+  }),
+  routesIn(() => import("./clusters/clusters.ts"), "clusters", {
+    bootstrapCluster: `put ${cluster}`,
+    deleteCluster: `delete ${cluster}`,
+    undeleteCluster: `post ${cluster}/undelete`,
+    listClusters: "get /v1/clusters",
+  }),
+  routesIn(() => import("./clusters/status.ts"), "clusters", { clusterStatus: `get ${cluster}` }),
+  routesIn(() => import("./clusters/leadership.ts"), "clusters", {
+    transferLeadership: `post ${cluster}/leader`,
+    abortNode: "post /v1/local/nodes/{id}/abort",
+  }),
+  routesIn(() => import("./clusters/members.ts"), "clusters", {
+    changeMembers: `post ${cluster}/members`,
+    removeMember: `delete ${cluster}/members/{id}`,
+  }),
+  routesIn(() => import("./clusters/recovery.ts"), "clusters", {
+    recoverMember: `post ${cluster}/members/{id}/recover`,
+  }),
+  routesIn(() => import("./clusters/tenants.ts"), "clusters", {
+    listTenants: `get ${cluster}/tenants`,
+    getTenant: `get ${cluster}/tenants/{prefix}`,
+    limitTenant: `put ${cluster}/tenants/{prefix}/limits`,
+  }),
+  routesIn(() => import("./clusters/backup.ts"), "clusters", { backupCluster: `get ${cluster}/backup` }),
+  routesIn(() => import("./clusters/restore.ts"), "clusters", { restoreLogs: `post ${cluster}/restore` }),
+  routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
+  routesIn(() => import("./service/root.ts"), "page", { pageFile: "get /page/{file}" }),
+  routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz", readyz: "get /readyz" }),
+  routesIn(() => import("./service/metrics.ts"), "health", {
+    metrics: "get /metrics",
+    metricsInCluster: `get ${cluster}/metrics`,
+  }),
+  routesIn(() => import("./service/about.ts"), "problems", {
+    listProblems: "get /problems",
+    describeProblem: "get /problems/{name}",
+  }),
 ];
+
+type Method = Parameters<Route>[2]["method"];
+
+/** Adds routes to an app, which imports their module at the first request. Logs and sessions are also below each cluster. */
+function routesIn<Name extends string>(
+  load: () => Promise<Record<NoInfer<Name>, Route>>,
+  tag: string,
+  places: Record<Name, `${Method} /${string}`>,
+): (app: LazyApp, api: Api) => void {
+  return (app, api) => {
+    for (const name in places) {
+      const [method, path] = places[name].split(" ") as [Method, string];
+      const place = { method, path, operationId: name, tags: [tag] };
+      // Hono serves a HEAD as a GET.
+      const served = method === "head" ? [] : [places[name]];
+      const isForEachCluster = /^\/v1\/(logs|sessions)/.test(path);
+      app.load(served, async (routes) => (await load())[name](routes, api, place), { isForEachCluster });
+    }
+  };
+}
 
 /** The native HTTP API. The Durable Streams API adds its routes to this app. */
 export function createApp(api: Api): LazyApp {
@@ -81,11 +107,8 @@ export function createApp(api: Api): LazyApp {
     return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
   };
   app.use(logRequests, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
-  for (const [served, load] of routesOfLogs)
-    app.load([served.replace("/", "/v1/")], async (routes) => (await load())(routes, api), {
-      isForEachCluster: true,
-    });
-  for (const [served, load] of otherRoutes) app.load(served, async (routes) => (await load())(routes, api));
+  for (const addTo of modules) addTo(app, api);
+  app.load([], async (routes) => (await import("./logs/open-session.ts")).describeMessages(routes));
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
   app.onError((error, c) =>

@@ -1,18 +1,17 @@
-import type { Routes } from "../http/lazy-app.ts";
-import { errorResponses } from "../http/openapi.ts";
 import {
   consistencyQuery,
   consumerName,
   consumerParams,
+  cursorInput,
   cursorOf,
-  deadlineQuery,
+  cursorOutput,
   leaseHolder,
   logParams,
   nameIn,
   naturalParameter,
 } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
-import { serve } from "../http/route.ts";
+import { header } from "../http/records-out/page-header-docs.ts";
 import { invalidRequest } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../log/documents.ts";
@@ -21,58 +20,17 @@ import type { Consumer } from "../log/outcome.ts";
 import type { Document } from "../log/view.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import {
-  type Api,
   ask,
-  type Consistency,
   carryOut,
   describeLog,
+  type Freshness,
   found,
   newest,
+  notOlderThan,
   type Visit,
-  visit,
 } from "../routing/visit.ts";
 import type { DocumentsQuery } from "../transport/protocol.ts";
-
-/** `PUT …/logs/{log}/consumers/{consumer}`. */
-export function putConsumerRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "put" as const,
-    path: "/v1/logs/{log}/consumers/{consumer}",
-    operationId: "putConsumer",
-    summary: "Move, lease or release a consumer",
-    description:
-      "Creates the consumer if there is none, unless the request only releases a lease (`consumer-not-found`). While there is a lease, only its holder may write. Once the lease is over, a move under it is refused, unless it takes the lease again: then give `If-Match`, as another client may have moved the position since.",
-    tags: ["consumers"],
-    allows: "append" as const,
-    problems: [
-      "log-not-found",
-      "log-gone",
-      "log-incomplete",
-      "consumer-not-found",
-      "lease-held",
-      "version-mismatch",
-      "beyond-tail",
-    ] as const,
-    params: consumerParams,
-    query: z.strictObject(deadlineQuery),
-    headers: versionHeaders,
-    body: consumerInput,
-    responses: { 200: { description: "It is written.", ...consumerAnswer }, ...errorResponses },
-  };
-  serve(routes, operation, async (c, { params: { log: name, consumer }, query, headers, body }) => {
-    const { position = null, lease, holder = lease?.holder ?? null } = body;
-    const change = {
-      position,
-      holder,
-      leaseMs: lease?.ttl_ms ?? null,
-      expectedVersion: expectedVersion(headers),
-    };
-    const command = { kind: "consumer", name, consumer, ...change } as const;
-    const outcome = await carryOut(await visit(c, api, query.timeout_ms), command);
-    if (outcome.consumer === null) throw consumerNotFound(name, consumer);
-    return c.json(consumerOf(consumer, outcome.consumer), 200, { ETag: versionTag(outcome.consumer) });
-  });
-}
+import { json, noLog, noWrite, queryWith, route } from "./route.ts";
 
 /** The body that moves, leases or releases a consumer. */
 const consumerInput = z
@@ -121,38 +79,12 @@ const versionHeaders = z.object({
 });
 
 /** The version that a write expects. 0: the consumer must not exist. Null: any version. Throws the problem `invalid-request`. */
-function expectedVersion({
-  "if-match": version,
-  "if-none-match": none,
-}: z.infer<typeof versionHeaders>): number | null {
+function expectedVersion(headers: z.infer<typeof versionHeaders>): number | null {
+  const { "if-match": version, "if-none-match": none } = headers;
   if (version !== undefined && none !== undefined) {
     throw invalidRequest("header", [{ path: ["if-none-match"], message: "contradicts If-Match: give one" }]);
   }
   return none === undefined ? (version ?? null) : 0;
-}
-
-/** `GET …/logs/{log}/consumers/{consumer}`. */
-export function getConsumerRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "get" as const,
-    path: "/v1/logs/{log}/consumers/{consumer}",
-    operationId: "getConsumer",
-    summary: "A consumer's position and lease",
-    tags: ["consumers"],
-    allows: "read" as const,
-    problems: ["log-not-found", "log-gone", "consumer-not-found"] as const,
-    params: consumerParams,
-    query: z.strictObject(consistencyQuery),
-    responses: { 200: { description: "The consumer.", ...consumerAnswer }, ...errorResponses },
-  };
-  serve(routes, operation, async (c, { params: { log, consumer }, query }) => {
-    const at = await visit(c, api, query.timeout_ms);
-    const document = await consumerDocument(at, log, consumer, query);
-    return c.json(documentOutput(document), 200, {
-      "Cache-Control": "no-store",
-      ETag: versionTag(document),
-    });
-  });
 }
 
 const example = {
@@ -196,102 +128,102 @@ function documentOutput(document: Document): ConsumerOutput {
   return consumerOf(document.key.slice(CONSUMER_PREFIX.length), consumerIn(document));
 }
 
-/** The answer of the routes of one consumer. */
-const consumerAnswer = {
-  headers: {
-    ETag: {
-      description: "The version, for `If-Match` of the next write.",
-      schema: { type: "string" as const },
-    },
+/** Documents the answer of a route for one consumer. */
+const consumerAnswer = (description: string) => ({
+  ...json(description, consumerOutput),
+  headers: { ETag: header("string", "The version, for `If-Match` of the next write.") },
+});
+
+/** `PUT …/logs/{log}/consumers/{consumer}`. */
+export const putConsumer = route({
+  summary: "Move, lease or release a consumer",
+  description:
+    "Creates the consumer if there is none, unless the request only releases a lease (`consumer-not-found`). While there is a lease, only its holder may write. Once the lease is over, a move under it is refused, unless it takes the lease again: then give `If-Match`, as another client may have moved the position since.",
+  allows: "append",
+  problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch", "beyond-tail"],
+  params: consumerParams,
+  headers: versionHeaders,
+  body: consumerInput,
+  responses: { 200: consumerAnswer("It is written.") },
+  async handle({ c, params: { log: name, consumer }, headers, body, visit }) {
+    const { position = null, lease, holder = lease?.holder ?? null } = body;
+    const change = {
+      position,
+      holder,
+      leaseMs: lease?.ttl_ms ?? null,
+      expectedVersion: expectedVersion(headers),
+    };
+    const outcome = await carryOut(await visit(), { kind: "consumer", name, consumer, ...change });
+    if (outcome.consumer === null) throw consumerNotFound(name, consumer);
+    return c.json(consumerOf(consumer, outcome.consumer), 200, { ETag: versionTag(outcome.consumer) });
   },
-  content: { "application/json": { schema: consumerOutput } },
-};
+});
+
+/** `GET …/logs/{log}/consumers/{consumer}`. */
+export const getConsumer = route({
+  summary: "A consumer's position and lease",
+  allows: "read",
+  problems: [...noLog, "consumer-not-found"],
+  params: consumerParams,
+  query: z.strictObject(consistencyQuery),
+  responses: { 200: consumerAnswer("The consumer.") },
+  async handle({ c, params: { log, consumer }, query, visit }) {
+    const document = await consumerDocument(await visit(), log, consumer, query);
+    return c.json(documentOutput(document), 200, { "Cache-Control": "no-store", ETag: versionTag(document) });
+  },
+});
 
 const listQuery = z.strictObject({
   ...consistencyQuery,
   limit: naturalParameter(1, 1_000)
     .default(100)
     .openapi({ description: "The most consumers in a page.", default: 100 }),
-  cursor: z.string().optional().describe("The `cursor` of the page before."),
+  cursor: cursorInput,
 });
 
 const consumersOutput = z
-  .object({
-    consumers: z.array(consumerOutput),
-    cursor: z.string().nullable().describe("Asks for the next page; null on the last one."),
-  })
+  .object({ consumers: z.array(consumerOutput), cursor: cursorOutput })
   .openapi("Consumers", { example: { consumers: [example], cursor: null } });
 
 /** `GET …/logs/{log}/consumers`. */
-export function listConsumersRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "get" as const,
-    path: "/v1/logs/{log}/consumers",
-    operationId: "listConsumers",
-    summary: "A log's consumers",
-    tags: ["consumers"],
-    allows: "read" as const,
-    problems: ["log-not-found", "log-gone"] as const,
-    params: logParams,
-    query: listQuery,
-    responses: {
-      200: {
-        description: "Consumers, in the order of their names.",
-        content: { "application/json": { schema: consumersOutput } },
-      },
-      ...errorResponses,
-    },
-  };
-  serve(routes, operation, async (c, { params, query: { limit, cursor, ...options } }) => {
+export const listConsumers = route({
+  summary: "A log's consumers",
+  allows: "read",
+  problems: noLog,
+  params: logParams,
+  query: listQuery,
+  responses: { 200: json("Consumers, in the order of their names.", consumersOutput) },
+  async handle({ c, params, query: { limit, cursor, ...options }, visit }) {
     const after = cursor === undefined ? null : consumerKey(nameIn(cursor, consumerName));
     // One extra consumer shows whether a next page exists.
     const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
-    const at = await visit(c, api, options.timeout_ms);
-    const documents = await consumerDocuments(at, params.log, asked, options);
+    const documents = await consumerDocuments(await visit(), params.log, asked, options);
     const consumers = documents.slice(0, limit).map(documentOutput);
     const last = documents.length > limit ? consumers.at(-1) : undefined;
-    return c.json({ consumers, cursor: last === undefined ? null : cursorOf(last.name) }, 200);
-  });
-}
+    return c.json({ consumers, cursor: last === undefined ? null : cursorOf(last.name) });
+  },
+});
 
-const deleteQuery = z.strictObject({
-  ...deadlineQuery,
+const deleteQuery = queryWith({
   holder: leaseHolder
     .optional()
     .openapi({ description: "The holder of the lease, if there is one.", example: "worker-1" }),
 });
 
-const deleteHeaders = versionHeaders.pick({ "if-match": true });
-
 /** `DELETE …/logs/{log}/consumers/{consumer}`. */
-export function deleteConsumerRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "delete" as const,
-    path: "/v1/logs/{log}/consumers/{consumer}",
-    operationId: "deleteConsumer",
-    summary: "Delete a consumer",
-    description:
-      "While there is a lease, only its holder may delete the consumer. If another write comes in between, it is not deleted (`version-mismatch`).",
-    tags: ["consumers"],
-    allows: "append" as const,
-    problems: [
-      "log-not-found",
-      "log-gone",
-      "log-incomplete",
-      "consumer-not-found",
-      "lease-held",
-      "version-mismatch",
-    ] as const,
-    params: consumerParams,
-    query: deleteQuery,
-    headers: deleteHeaders,
-    responses: { 204: { description: "It is deleted." }, ...errorResponses },
-  };
-  serve(routes, operation, async (c, { params, query, headers }) => {
-    const { log: name, consumer } = params;
-    const { timeout_ms, holder = null } = query;
-    const at = await visit(c, api, timeout_ms);
-    const document = await consumerDocument(at, name, consumer, { timeout_ms, ...newest });
+export const deleteConsumer = route({
+  summary: "Delete a consumer",
+  description:
+    "While there is a lease, only its holder may delete the consumer. If another write comes in between, it is not deleted (`version-mismatch`).",
+  allows: "append",
+  problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch"],
+  params: consumerParams,
+  query: deleteQuery,
+  headers: versionHeaders.pick({ "if-match": true }),
+  responses: { 204: { description: "It is deleted." } },
+  async handle({ c, params: { log: name, consumer }, query: { holder = null }, headers, visit }) {
+    const at = await visit();
+    const document = await consumerDocument(at, name, consumer, newest);
     const { version: present } = document;
     if ((expectedVersion(headers) ?? present) !== present)
       throw refusalProblem({ reason: "version-mismatch", version: present }, name);
@@ -301,8 +233,8 @@ export function deleteConsumerRoute(routes: Routes, api: Api): void {
     const call = version === present ? at.call : { ...at.call, beganAt: null };
     await carryOut({ ...at, call }, { ...deletion, key: document.key });
     return c.body(null, 204);
-  });
-}
+  },
+});
 
 /**
  * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells whether a lease is in
@@ -329,12 +261,11 @@ async function consumerDocuments(
   visit: Visit,
   name: string,
   asked: Pick<DocumentsQuery, "prefix" | "after" | "limit">,
-  options: Consistency,
+  options: Freshness,
 ): Promise<readonly Document[]> {
   const { index } = await describeLog(visit, name, options, false);
-  // The first answer had the requested consistency, and `min_index` keeps the second answer from being older.
-  const later = { consistency: "local", min_index: index } as const;
-  const answer = await ask(visit, { kind: "documents", name, ...asked }, later);
+  // The first answer had the requested consistency, and the second one is not older.
+  const answer = await ask(visit, { kind: "documents", name, ...asked }, notOlderThan(index));
   return found(answer, name).documents;
 }
 
@@ -343,7 +274,7 @@ async function consumerDocument(
   visit: Visit,
   name: string,
   consumer: string,
-  options: Consistency,
+  options: Freshness,
 ): Promise<Document> {
   const key = consumerKey(consumer);
   const [document] = await consumerDocuments(visit, name, { prefix: key, after: null, limit: 1 }, options);

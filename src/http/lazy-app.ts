@@ -50,7 +50,10 @@ export class LazyApp extends Hono<AppEnv> {
     let loaded: Routes | undefined;
     // Keeps the result, not the promise: if the request that began the loading is cancelled, the promise may never settle.
     const routes = async (): Promise<Routes> => {
-      loaded ??= await routesOf(load, isForEachCluster);
+      if (loaded !== undefined) return loaded;
+      const added = new Routes(isForEachCluster);
+      await load(added);
+      loaded ??= added;
       return loaded;
     };
     this.#modules.push(routes);
@@ -69,12 +72,6 @@ export class LazyApp extends Hono<AppEnv> {
     const all = await Promise.all(this.#modules.map((routes) => routes()));
     return all.flatMap(({ descriptions }) => descriptions);
   }
-}
-
-async function routesOf(load: Load, isForEachCluster: boolean): Promise<Routes> {
-  const routes = new Routes(isForEachCluster);
-  await load(routes);
-  return routes;
 }
 
 /**

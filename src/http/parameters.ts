@@ -81,12 +81,15 @@ export function nodeIds(max: number) {
     .refine((ids) => new Set(ids).size === ids.length, "must not name a node twice");
 }
 
+/** The default of `timeout_ms`. */
+export const TIMEOUT_MS = 10_000;
+
 /** The query parameters of every request to a cluster. */
 export const deadlineQuery = {
-  timeout_ms: naturalParameter(1, 60_000).default(10_000).openapi({
+  timeout_ms: naturalParameter(1, 60_000).default(TIMEOUT_MS).openapi({
     description:
       "How long the request may take, ms, retries on a change of leader included. A read's `wait` comes on top.",
-    default: 10_000,
+    default: TIMEOUT_MS,
   }),
 };
 
@@ -145,6 +148,10 @@ export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
   const message = "needs Producer-Id, Producer-Epoch and Producer-Seq together";
   throw invalidRequest("header", [{ path: [id === undefined ? "producer-id" : "producer-epoch"], message }]);
 }
+
+/** The query parameter of a list that asks for a later page, and the member of the answer that gives its value. */
+export const cursorInput = z.string().optional().describe("The `cursor` of the page before.");
+export const cursorOutput = z.string().nullable().describe("Asks for the next page; null on the last one.");
 
 const cursorPattern = /^[A-Za-z0-9_-]+={0,2}$/;
 

@@ -5,7 +5,7 @@ import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliver
 import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll, survey } from "./bootstrap.ts";
 import { clusterNotFound, type Listed } from "./directory.ts";
-import type { Api } from "./visit.ts";
+import { type Api, leftMs } from "./visit.ts";
 import type { Call } from "./world.ts";
 
 /** The default of `ERASE_AFTER_MS`: a week. */
@@ -20,7 +20,7 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
   const before = await listedAs(api, call, name);
   if (before.eraseAt !== null) return tellAll(api, call, before);
   const { members } = api.roster.present(before.cluster);
-  const { statuses, limit } = await survey(call.nodes, members, leftMs(api, call) / 2);
+  const { statuses, limit } = await survey(call.nodes, members, leftMs({ api, call }) / 2);
   if (statuses.length === 0)
     throw withLimit(new Problem("cluster-incomplete", "No node of the cluster answers."), limit);
   const nodes = Math.max(...statuses.map(({ configuration }) => configuration.nextId - 1));
@@ -121,7 +121,5 @@ export async function settle({ directory }: Api, call: Call, name: string): Prom
 /** Waits for calls to objects. Throws the problem `cluster-incomplete` if one fails, or at the deadline. */
 function inTime<T>(api: Api, call: Call, work: Promise<T>): Promise<T> {
   const detail = "Not all nodes could be reached. The change continues by itself.";
-  return reachingAll(leftMs(api, call), work, detail);
+  return reachingAll(leftMs({ api, call }), work, detail);
 }
-
-const leftMs = ({ world }: Api, { deadline }: Call): number => deadline - world.now();

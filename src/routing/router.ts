@@ -2,8 +2,7 @@ import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import type { OutcomeOf } from "../log/outcome.ts";
 import type { Command } from "../log/types.ts";
-import type { MembersChange } from "../raft/membership.ts";
-import type { Index, NodeId } from "../raft/types.ts";
+import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf, DoneAnswer, ResultOf } from "../transport/answers.ts";
 import type { NodeAddress } from "../transport/calls.ts";
 import type {
@@ -11,9 +10,7 @@ import type {
   CommandsRequest,
   Failure,
   MembersAnswer,
-  MembersRefused,
   MembersRequest,
-  OutcomesAnswer,
   Query,
   QueryAnswer,
   QueryRequest,
@@ -51,45 +48,7 @@ export class Router {
   /** Sends a command to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`. */
   async command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
     const request: CommandRequest<C> = { kind: "command", command };
-    return (await this.#toLeader(call, cluster, request, canRepeat(command))).outcome;
-  }
-
-  /**
-   * Sends commands that can be repeated, in their order. A command that fails has its failure among the answers. Throws the
-   * problems `no-leader` and `too-many-requests`.
-   */
-  async commands<C extends Command>(
-    call: Call,
-    cluster: Cluster,
-    commands: readonly C[],
-  ): Promise<OutcomesAnswer<OutcomeOf<C>>> {
-    const request: CommandsRequest<C> = { kind: "commands", commands };
-    return this.#toLeader(call, cluster, request, commands.every(canRepeat));
-  }
-
-  /** Asks the leader to hand over to a member. Throws the problems `node-not-found`, `no-leader` and `outcome-unknown`. */
-  async transfer(call: Call, cluster: Cluster, to: NodeId): Promise<void> {
-    await this.#toLeader(call, cluster, { kind: "transfer", to }, true);
-  }
-
-  /**
-   * Sends an empty change, which the leader refuses. The refusal shows the configuration in force, and whether it can be changed
-   * now. Throws the problem `no-leader`.
-   */
-  async configuration(call: Call, cluster: Cluster, expectedIndex: Index | null): Promise<MembersRefused> {
-    const change = { add: [], remove: [], expectedIndex };
-    const answer = await this.#toLeader(call, cluster, { kind: "members", change }, true);
-    if (answer.kind !== "members-refused") throw new Error("a node accepted an empty change");
-    return answer;
-  }
-
-  /** Asks the leader to change the members. Throws the problems `no-leader` and `outcome-unknown`. */
-  async members(
-    call: Call,
-    cluster: Cluster,
-    change: MembersChange,
-  ): Promise<MembersAnswer | MembersRefused> {
-    return this.#toLeader(call, cluster, { kind: "members", change }, false);
+    return (await this.toLeader(call, cluster, request)).outcome;
   }
 
   /**
@@ -114,12 +73,12 @@ export class Router {
     return this.#ask(call, cluster, target, { kind: "recover", lost }, timeoutMs);
   }
 
-  async #toLeader<R extends CommandRequest | CommandsRequest | TransferRequest | MembersRequest>(
-    call: Call,
-    cluster: Cluster,
-    request: R,
-    isRepeatable: boolean,
-  ): Promise<DoneAnswer<R>> {
+  /**
+   * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`, and
+   * `node-not-found` for a transfer. Of several commands, one that fails has its failure among the answers.
+   */
+  async toLeader<R extends LeaderRequest>(call: Call, cluster: Cluster, request: R): Promise<DoneAnswer<R>> {
+    const isRepeatable = mayRepeat(request);
     const attempts = new Attempts(this.#world, call, cluster.name);
     const beganAt = call.beganAt ?? this.#world.now();
     let present = this.#roster.present(cluster);
@@ -261,6 +220,15 @@ export class Router {
       ? cluster.members
       : [leader, ...cluster.members.filter((member) => member !== leader)];
   }
+}
+
+type LeaderRequest = CommandRequest | CommandsRequest | TransferRequest | MembersRequest;
+
+/** Whether a request that may have happened can be sent again. The leader refuses an empty change of the members. */
+function mayRepeat(request: LeaderRequest): boolean {
+  if (request.kind === "command") return canRepeat(request.command);
+  if (request.kind === "commands") return request.commands.every(canRepeat);
+  return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }
 
 const isWrite = ({ kind }: Request): boolean => kind === "command" || kind === "commands";

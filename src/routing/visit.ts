@@ -37,6 +37,9 @@ export async function visit(c: Context<AppEnv>, api: Api, timeoutMs: number): Pr
   return { api, call, cluster: await api.directory.resolve(call, clusterNameIn(c)) };
 }
 
+/** The time until a call's deadline, ms. */
+export const leftMs = ({ api, call }: Pick<Visit, "api" | "call">): number => call.deadline - api.world.now();
+
 /** State that all resources share in the memory of one isolate: known leaders, members and clusters. */
 export interface Api {
   readonly world: World;
@@ -59,10 +62,13 @@ export interface Consistency {
   readonly min_index: number;
 }
 
-type Freshness = Omit<Consistency, "timeout_ms">;
+export type Freshness = Omit<Consistency, "timeout_ms">;
 
 /** The consistency that sees every write that was acknowledged before. */
 export const newest = { consistency: "linearizable", min_index: 0 } as const;
+
+/** The consistency of any node that has committed this index. Such a node need not ask the leader. */
+export const notOlderThan = (index: number): Freshness => ({ consistency: "local", min_index: index });
 
 /** Asks a cluster, without a wait. Throws the problems of `Router.query`. */
 export function ask<Q extends Query>(
@@ -142,7 +148,7 @@ interface Described {
 export async function describeLog(
   visit: Visit,
   name: string,
-  options: Consistency,
+  options: Freshness,
   touch: boolean,
 ): Promise<Described> {
   const answer = await ask(visit, { kind: "describe", name }, options);
@@ -181,7 +187,7 @@ async function count(at: Visit, prefix: string, parts: number, freshness: Freshn
   let after: string | null = "";
   for (let part = 0; part < parts && after !== null; part += 1) {
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const { result: counted } = await ask(at, query, { consistency: "local", min_index: index });
+    const { result: counted } = await ask(at, query, notOlderThan(index));
     logs += counted.logs;
     bytes += counted.bytes;
     after = counted.next;

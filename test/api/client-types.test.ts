@@ -8,7 +8,7 @@ import type { membersOutput } from "../../src/api/clusters/members.ts";
 import type { recoveryOutput } from "../../src/api/clusters/recovery.ts";
 import { memberFacts, type statusOutput } from "../../src/api/clusters/status.ts";
 import type { consumerOutput } from "../../src/api/consumers.ts";
-import type { changedOutput } from "../../src/api/logs/change.ts";
+import type { changedOutput } from "../../src/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../src/api/logs/schemas.ts";
 import type { Appended } from "../../src/client/appending.ts";
 import type { Leadership, MembersChanged, Recovered } from "../../src/client/cluster.ts";

@@ -1,23 +1,21 @@
 import { encodePart, type Part } from "../../backup/parts.ts";
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, deadlineQuery, naturalParameter } from "../../http/parameters.ts";
+import { naturalParameter } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { streamOf } from "../../http/records-out/page-response.ts";
-import { serve } from "../../http/route.ts";
 import { invalidRequest } from "../../http/validation.ts";
-import * as z from "../../http/zod.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
-import { type Api, ask, newest, type Visit, visit } from "../../routing/visit.ts";
+import { ask, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
+import { binary, queryWith, route } from "../route.ts";
 
-const backupQuery = z.strictObject({
-  ...deadlineQuery,
+const backupType = "application/vnd.timberline.backup";
+
+const backupQuery = queryWith({
   after: naturalParameter().default(0).openapi({
     description: "Continues a backup that was cut off. Give the last index of its last whole part.",
     default: 0,
@@ -25,48 +23,34 @@ const backupQuery = z.strictObject({
 });
 
 /** `GET …/clusters/{cluster}/backup`. */
-export function backupRoute(routes: Routes, api: Api): void {
-  serve(
-    routes,
-    {
-      method: "get",
-      path: "/v1/clusters/{cluster}/backup",
-      operationId: "backupCluster",
-      summary: "Back up a cluster",
-      description:
-        "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests.",
-      tags: ["clusters"],
-      allows: "admin",
-      params: z.object({ cluster: clusterName }),
-      query: backupQuery,
-      responses: {
-        200: {
-          description:
-            "The backup, or its rest. `timberline backup` and `timberline restore` know the format.",
-          content: { "application/vnd.timberline.backup": { schema: { type: "string", format: "binary" } } },
-        },
-        ...errorResponses,
-      },
+export const backupCluster = route({
+  summary: "Back up a cluster",
+  description:
+    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests.",
+  allows: "admin",
+  query: backupQuery,
+  responses: {
+    200: {
+      description: "The backup, or its rest. `timberline backup` and `timberline restore` know the format.",
+      content: { [backupType]: binary() },
     },
-    async (c, { query }) => {
-      const after = toIndex(query.after);
-      const source = new BackupSource(() => visit(c, api, query.timeout_ms));
-      const first = await source.rowsAfter(after, newest);
-      if (after > first.index)
-        throw invalidRequest("query", [
-          { path: ["after"], message: `is beyond the last index, ${first.index}` },
-        ]);
-      const since = await firstBackupAt(await visit(c, api, query.timeout_ms));
-      return new Response(streamOf(source.partsAfter(after, first, since)), {
-        headers: {
-          "Content-Type": "application/vnd.timberline.backup",
-          "Cache-Control": "no-store",
-          "Timberline-Index": String(first.index),
-        },
-      });
-    },
-  );
-}
+  },
+  async handle({ c, query, visit }) {
+    const after = toIndex(query.after);
+    const source = new BackupSource(visit);
+    const first = await source.rowsAfter(after, newest);
+    if (after > first.index)
+      throw invalidRequest("query", [
+        { path: ["after"], message: `is beyond the last index, ${first.index}` },
+      ]);
+    const since = await firstBackupAt(await visit());
+    return c.body(streamOf(source.partsAfter(after, first, since)), 200, {
+      "Content-Type": backupType,
+      "Cache-Control": "no-store",
+      "Timberline-Index": String(first.index),
+    });
+  },
+});
 
 /**
  * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
@@ -112,7 +96,7 @@ export class BackupSource {
     this.#visit = visit;
   }
 
-  async rowsAfter(after: Index, consistency: Parameters<typeof ask>[2]): Promise<QueryAnswer<Rows>> {
+  async rowsAfter(after: Index, consistency: Freshness): Promise<QueryAnswer<Rows>> {
     this.#queries += 1;
     const query = { kind: "rows", after, bytesMax: partBytesMax, countMax: partRowsMax } as const;
     return ask(await this.#visit(), query, consistency);
@@ -143,7 +127,7 @@ export class BackupSource {
       }
       const endMin = Math.max(page.index, this.#endMin);
       if (reached === endMin) break;
-      page = await this.rowsAfter(reached, { consistency: "local", min_index: endMin });
+      page = await this.rowsAfter(reached, notOlderThan(endMin));
       requireOneHistory();
     }
     requireOneHistory();
@@ -169,7 +153,7 @@ export class BackupSource {
     for (let next = from; next < until; ) {
       this.#queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: partBytesMax } as const;
-      const answer = await ask(await this.#visit(), query, { consistency: "local", min_index: index });
+      const answer = await ask(await this.#visit(), query, notOlderThan(index));
       const { result } = answer;
       this.#endMin = Math.max(this.#endMin, answer.index);
       if (result.entries.length > 0) yield { kind: "archived", entries: result.entries };

@@ -1,6 +1,5 @@
 import * as z from "../../http/zod.ts";
-import { type Configuration, isJoint } from "../../raft/configuration.ts";
-import type { Index } from "../../raft/types.ts";
+import { type Identity, isJoint } from "../../raft/configuration.ts";
 
 const ids = z.array(z.int());
 
@@ -39,14 +38,14 @@ export const configurationOutput = z
   })
   .openapi("Configuration", { example: configurationExample });
 
-export function configurationOf(
-  configuration: Configuration,
-  index: Index,
-): z.infer<typeof configurationOutput> {
+type Placed = Pick<Identity, "configuration" | "configurationIndex">;
+
+export function configurationOf(placed: Placed): z.infer<typeof configurationOutput> {
+  const { configuration, configurationIndex: index } = placed;
   const { voters, outgoing, learners, leaving, forced } = configuration;
   return {
     index,
-    state: stateOf(configuration),
+    state: isJoint(configuration) ? "joint" : learners.length > 0 ? "learning" : "stable",
     voters: [...voters],
     outgoing: [...outgoing],
     learners: [...learners],
@@ -54,9 +53,4 @@ export function configurationOf(
     fault_tolerance: Math.floor((voters.length - 1) / 2),
     forced: forced && { lost: [...forced.lost], at: forced.timestamp },
   };
-}
-
-function stateOf(configuration: Configuration): "stable" | "learning" | "joint" {
-  if (isJoint(configuration)) return "joint";
-  return configuration.learners.length > 0 ? "learning" : "stable";
 }

@@ -1,21 +1,17 @@
 import { authorize } from "../../http/auth/auth.ts";
 import { isLocal } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, deadlineQuery, nodeId } from "../../http/parameters.ts";
+import { nodeId, TIMEOUT_MS } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import { MAIN } from "../../http/scope.ts";
 import { validated } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
 import { membersFound, statusOf } from "../../routing/bootstrap.ts";
-import type { Cluster } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
-import { type Api, ask, newest, type Visit, visit } from "../../routing/visit.ts";
-import { type Call, callOf } from "../../routing/world.ts";
+import { ask, leftMs, newest, type Visit, visit } from "../../routing/visit.ts";
 import type { Status } from "../../transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../transport/time.ts";
+import { json, type Route, route } from "../route.ts";
 import { surveyCluster } from "./status.ts";
 
 /** The pause between two checks for the new leader, ms. */
@@ -37,60 +33,37 @@ export const leaderOutput = z
   .openapi("Leader", { example: { leader: 2, term: 2 } });
 
 /** `POST …/clusters/{cluster}/leader`: hands leadership to a member (thesis §3.10). */
-export function transferRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "post" as const,
-    path: "/v1/clusters/{cluster}/leader",
-    operationId: "transferLeadership",
-    summary: "Transfer leadership",
-    description:
-      "The leader brings the member up to date, and accepts no appends meanwhile. Then the member campaigns.",
-    tags: ["clusters"],
-    allows: "admin" as const,
-    problems: ["node-not-found", "transfer-failed"] as const,
-    params: z.object({ cluster: clusterName }),
-    query: z.strictObject(deadlineQuery),
-    body: leaderInput,
-    responses: {
-      200: { description: "It leads.", content: { "application/json": { schema: leaderOutput } } },
-      ...errorResponses,
-    },
-  };
-  serve(routes, operation, async (c, { query, body }) => {
-    const { call, cluster } = await visit(c, api, query.timeout_ms);
-    return c.json(await transfer(api, call, cluster, body.node));
-  });
-}
+export const transferLeadership = route({
+  summary: "Transfer leadership",
+  description:
+    "The leader brings the member up to date, and accepts no appends meanwhile. Then the member campaigns.",
+  allows: "admin",
+  problems: ["node-not-found", "transfer-failed"],
+  body: leaderInput,
+  responses: { 200: json("It leads.", leaderOutput) },
+  handle: async ({ c, body, visit }) => c.json(await transfer(await visit(), body.node)),
+});
 
 /**
  * Asks the leader for the transfer. The leader gives up after an election timeout, and is then asked again. There are few
  * attempts, because a member that takes over and fails costs an election each time. Throws the problem `transfer-failed`,
- * and the problems of `Router.transfer`.
+ * and the problems of `Router.toLeader`.
  */
-async function transfer(
-  api: Api,
-  call: Call,
-  cluster: Cluster,
-  to: NodeId,
-): Promise<z.infer<typeof leaderOutput>> {
+async function transfer(at: Visit, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
+  const { api, call, cluster } = at;
   const { router, world } = api;
   const patienceMs = Number(call.env.ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
   for (let asked = 0; asked < asksMax && world.now() < call.deadline; asked += 1) {
-    await router.transfer(call, cluster, to);
-    const term = await termLed(api, call, cluster, to, Math.min(world.now() + patienceMs, call.deadline));
+    await router.toLeader(call, cluster, { kind: "transfer", to });
+    const term = await termLed(at, to, Math.min(world.now() + patienceMs, call.deadline));
     if (term !== null) return { leader: to, term };
   }
   throw new Problem("transfer-failed", `Node ${to} did not become the leader.`);
 }
 
 /** Waits until a member leads, and returns its term. Null: it does not lead before `until`. */
-async function termLed(
-  { world, roster }: Api,
-  call: Call,
-  cluster: Cluster,
-  id: NodeId,
-  until: number,
-): Promise<Term | null> {
+async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number): Promise<Term | null> {
+  const { world, roster } = api;
   while (world.now() < until) {
     const member = roster.present(cluster).members.find((candidate) => candidate.id === id);
     if (member === undefined) throw nodeNotFound(cluster.name, id);
@@ -102,36 +75,33 @@ async function termLed(
   return null;
 }
 
-const abortTimeoutMs = 10_000;
-
 /**
- * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`. Only a local cluster has this route. The id `leader` is
- * for people who want to see the others take over: the answer and the Worker's log then name the next leader.
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`. Only a local cluster has this route, and the document does not list it.
+ * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
  */
-export function abortRoute(routes: Routes, api: Api): void {
+export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
-  routes.on("post", "/v1/local/nodes/{id}/abort", async (c) => {
+  routes.on(method, path, async (c) => {
     if (!isLocal(c.env)) return c.notFound();
     await authorize(c, "admin", "");
     const { id } = validated(params, "path", c.req.param());
-    const call = callOf(c, api.world, abortTimeoutMs);
-    const cluster = await api.directory.resolve(call, MAIN);
-    if (id === "leader") await keepAwake({ api, call, cluster });
-    const seen = await surveyCluster(api, call, cluster);
+    const at = await visit(c, api, TIMEOUT_MS);
+    if (id === "leader") await keepAwake(at);
+    const seen = await surveyCluster(at);
     const node = id === "leader" ? seen.leader?.identity.id : id;
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
-    const member = membersFound(seen, cluster).find((candidate) => candidate.id === node);
+    const member = membersFound(seen, at.cluster).find((candidate) => candidate.id === node);
     if (member === undefined) throw nodeNotFound(MAIN, node);
-    await call.nodes.abort(member);
+    await at.call.nodes.abort(member);
     if (id !== "leader" || seen.leader === null) return c.body(null, 204);
     console.log(`Node ${node}, the leader, crashed.`);
-    const { identity, currentTerm: term } = await successor({ api, call, cluster }, seen.leader.currentTerm);
+    const { identity, currentTerm: term } = await successor(at, seen.leader.currentTerm);
     console.log(`Node ${identity.id} leads now, in term ${term}.`);
     // The line end puts the next prompt of a terminal on a line of its own.
     const told = `${JSON.stringify({ crashed: node, leader: identity.id, term })}\n`;
     return c.body(told, 200, { "Content-Type": "application/json" });
   });
-}
+};
 
 /** A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a while. */
 async function keepAwake(at: Visit): Promise<void> {
@@ -140,11 +110,11 @@ async function keepAwake(at: Visit): Promise<void> {
 }
 
 /** The leader of a later term. Throws the problem `no-leader` if there is none in time. */
-async function successor({ api, call, cluster }: Visit, term: Term): Promise<Status> {
-  while (api.world.now() < call.deadline) {
-    const { leader } = await surveyCluster(api, call, cluster);
+async function successor(at: Visit, term: Term): Promise<Status> {
+  while (leftMs(at) > 0) {
+    const { leader } = await surveyCluster(at);
     if (leader !== null && leader.currentTerm > term) return leader;
-    await api.world.sleep(pollMs);
+    await at.api.world.sleep(pollMs);
   }
   throw new Problem("no-leader", "The leader crashed, and there is no other yet.");
 }

@@ -1,21 +1,17 @@
-import type { Context } from "hono";
-import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, deadlineQuery, naturalParameter, nodeId, nodeIds } from "../../http/parameters.ts";
+import { naturalParameter, nodeId, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { type Configuration, isMember } from "../../raft/configuration.ts";
-import { type Index, type NodeId, toIndex } from "../../raft/types.ts";
+import type { MembersChange } from "../../raft/membership.ts";
+import { type NodeId, toIndex } from "../../raft/types.ts";
 import { leaveSigns, reachingAll, startPrepared } from "../../routing/bootstrap.ts";
 import { type Cluster, NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { regions } from "../../routing/regions.ts";
-import { type Api, visit } from "../../routing/visit.ts";
-import type { Call, Nodes } from "../../routing/world.ts";
+import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import type { MembersAnswer, MembersRefused } from "../../transport/protocol.ts";
+import { json, queryWith, route } from "../route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
 const placeInput = z.strictObject({ region: z.enum(regions) });
@@ -47,7 +43,6 @@ export const membersOutput = z
     },
   });
 
-const json = { content: { "application/json": { schema: membersOutput } } };
 const problems = [
   "node-not-found",
   "members-change-under-way",
@@ -58,114 +53,54 @@ const problems = [
   "members-silent",
 ] as const;
 const responses = {
-  200: { description: "It is done.", ...json },
-  202: {
-    description: "Its first step is committed. The others follow by themselves, and show in the status.",
-    ...json,
-  },
-  ...errorResponses,
+  200: json("It is done.", membersOutput),
+  202: json(
+    "Its first step is committed. The others follow by themselves, and show in the status.",
+    membersOutput,
+  ),
 };
 
 /** `POST …/clusters/{cluster}/members` (paper §6). */
-export function changeMembersRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "post" as const,
-    path: "/v1/clusters/{cluster}/members",
-    operationId: "changeMembers",
-    summary: "Add, remove or replace members",
-    description:
-      "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters.",
-    tags: ["clusters"],
-    allows: "admin" as const,
-    problems,
-    params: z.object({ cluster: clusterName }),
-    query: z.strictObject(deadlineQuery),
-    body: membersInput,
-    responses,
-  };
-  serve(routes, operation, (c, { query, body: { add, remove, expected_index } }) => {
-    const asked = {
-      regions: add.map(({ region }) => region),
-      remove,
-      expectedIndex: indexOrNull(expected_index),
-    };
-    return change(c, api, query.timeout_ms, asked);
-  });
-}
+export const changeMembers = route({
+  summary: "Add, remove or replace members",
+  description:
+    "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters.",
+  allows: "admin",
+  problems,
+  body: membersInput,
+  responses,
+  handle: async ({ body, visit }) => change(await visit(), body),
+});
 
 /** `DELETE …/clusters/{cluster}/members/{id}`. */
-export function removeMemberRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "delete" as const,
-    path: "/v1/clusters/{cluster}/members/{id}",
-    operationId: "removeMember",
-    summary: "Remove a member",
-    description: "Removing a learner ends the change that added it.",
-    tags: ["clusters"],
-    allows: "admin" as const,
-    problems,
-    params: z.object({ cluster: clusterName, id: nodeId }),
-    query: z.strictObject({
-      ...deadlineQuery,
-      expected_index: naturalParameter().optional().openapi({ description: expectedIndex }),
-    }),
-    responses,
-  };
-  serve(routes, operation, (c, { params: { id }, query: { timeout_ms, expected_index } }) => {
-    const asked = { regions: [], remove: [id], expectedIndex: indexOrNull(expected_index) };
-    return change(c, api, timeout_ms, asked);
-  });
-}
-
-async function change(
-  c: Context<AppEnv>,
-  api: Api,
-  timeoutMs: number,
-  asked: AskedChange,
-): Promise<Response> {
-  const { call, cluster } = await visit(c, api, timeoutMs);
-  const { answer, added } = await changeMembers(api, call, cluster, asked);
-  const configuration = configurationOf(answer.configuration, answer.configurationIndex);
-  const output: z.infer<typeof membersOutput> = { configuration, added: [...added] };
-  return c.json(output, configuration.state === "stable" ? 200 : 202);
-}
-
-const indexOrNull = (value: number | undefined): Index | null =>
-  value === undefined ? null : toIndex(value);
+export const removeMember = route({
+  summary: "Remove a member",
+  description: "Removing a learner ends the change that added it.",
+  allows: "admin",
+  problems,
+  params: z.object({ id: nodeId }),
+  query: queryWith({ expected_index: naturalParameter().optional().describe(expectedIndex) }),
+  responses,
+  handle: async ({ params: { id }, query: { expected_index }, visit }) =>
+    change(await visit(), { add: [], remove: [id], expected_index }),
+});
 
 /** The pause between two attempts to change the members, ms. */
 const retryMs = 50;
 
-interface AskedChange {
-  /** The regions of the nodes to add. */
-  readonly regions: readonly string[];
-  readonly remove: readonly NodeId[];
-  /** The change happens only if the configuration in force has this index; null: any index. */
-  readonly expectedIndex: Index | null;
-}
+type AskedChange = z.infer<typeof membersInput>;
 
-/** The leader's answer to a change, and the nodes that were set up for it. */
-interface Attempt<Answer> {
-  readonly answer: Answer;
-  readonly added: readonly NodeId[];
-}
-
-/**
- * Begins a change of members. Throws the problems `members-change-under-way`, `stale-configuration`,
- * `unavailable`, `members-silent`, `cluster-size`, `node-not-found`, `cluster-incomplete` and those of `Router.members`.
- */
-async function changeMembers(
-  api: Api,
-  call: Call,
-  cluster: Cluster,
-  asked: AskedChange,
-): Promise<Attempt<MembersAnswer>> {
+/** Begins a change of members. Throws the `problems` above, and those of `Router.toLeader`. */
+async function change(at: Visit, asked: AskedChange): Promise<Response> {
   for (;;) {
-    const { answer, added } = await attempt(api, call, cluster, asked);
-    if (answer.kind === "members") return { answer, added };
-    const isLate = api.world.now() + retryMs >= call.deadline;
-    if (isLate || !passes(answer, asked)) throw refusalProblem(cluster, asked, answer);
-    await api.world.sleep(retryMs);
+    const { answer, added } = await attempt(at, asked);
+    if (answer.kind === "members") {
+      const configuration = configurationOf(answer);
+      const output: z.infer<typeof membersOutput> = { configuration, added };
+      return Response.json(output, { status: configuration.state === "stable" ? 200 : 202 });
+    }
+    if (leftMs(at) <= retryMs || !passes(answer, asked)) throw refusalProblem(at.cluster, asked, answer);
+    await at.api.world.sleep(retryMs);
   }
 }
 
@@ -175,45 +110,46 @@ async function changeMembers(
  * nodes were set up with. If the change never happens, such a node does no harm, and the next change finds it again.
  */
 async function attempt(
-  { router, world }: Api,
-  call: Call,
-  cluster: Cluster,
+  at: Visit,
   asked: AskedChange,
-): Promise<Attempt<MembersAnswer | MembersRefused>> {
-  const before = await router.configuration(call, cluster, asked.expectedIndex);
+): Promise<{ readonly answer: MembersAnswer | MembersRefused; readonly added: NodeId[] }> {
+  const { api, call, cluster } = at;
+  const send = (change: MembersChange) => api.router.toLeader(call, cluster, { kind: "members", change });
+  const expectedIndex = asked.expected_index === undefined ? null : toIndex(asked.expected_index);
+  // The refusal of an empty change shows the configuration in force, and whether it can be changed now.
+  const before = await send({ add: [], remove: [], expectedIndex });
+  if (before.kind !== "members-refused") throw new Error("a node accepted an empty change");
   if (before.reason !== "empty-change") return { answer: before, added: [] };
   assertSize(before.configuration, asked);
-  const setUp = setUpEach(call.nodes, cluster, before, asked.regions);
   const incomplete =
     "Not all new nodes could be reached. No member was changed: send the same request again.";
-  const add = await reachingAll(call.deadline - world.now(), setUp, incomplete);
+  const add = await reachingAll(leftMs(at), setUpEach(at, before, asked), incomplete);
   await leaveSigns(call.nodes, cluster, before);
-  const change = { add, remove: asked.remove, expectedIndex: before.configurationIndex };
-  return { answer: await router.members(call, cluster, change), added: add.map(({ id }) => id) };
+  const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
+  return { answer, added: add.map(({ id }) => id) };
 }
 
 /** Whether the leader will soon answer differently. */
-function passes({ reason }: MembersRefused, { expectedIndex }: AskedChange): boolean {
-  return reason === "not-ready" || (reason === "stale-configuration" && expectedIndex === null);
+function passes({ reason }: MembersRefused, { expected_index }: AskedChange): boolean {
+  return reason === "not-ready" || (reason === "stale-configuration" && expected_index === undefined);
 }
 
-function assertSize({ voters, learners }: Configuration, { regions, remove }: AskedChange): void {
+function assertSize({ voters, learners }: Configuration, { add, remove }: AskedChange): void {
   const staying = [...voters, ...learners].filter((id) => !remove.includes(id)).length;
-  const size = staying + regions.length;
+  const size = staying + add.length;
   if (size < 1 || size > NODES_MAX) throw clusterSize(size);
 }
 
 /** Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region. */
 async function setUpEach(
-  nodes: Nodes,
-  { name: cluster, regions: bootstrapRegions }: Cluster,
+  { call: { nodes }, cluster: { name: cluster, regions } }: Visit,
   { configuration, configurationIndex }: MembersRefused,
-  regions: readonly string[],
+  { add }: AskedChange,
 ): Promise<readonly NodeAddress[]> {
   const added: NodeAddress[] = [];
   let id = configuration.nextId;
-  for (const region of regions) {
-    const base = { cluster, region, regions: bootstrapRegions, configuration, configurationIndex };
+  for (const { region } of add) {
+    const base = { cluster, region, regions, configuration, configurationIndex };
     while (!(await nodes.prepare({ cluster, id, region }, { ...base, id }))) id++;
     await startPrepared(nodes, { cluster, id, region });
     added.push({ cluster, id, region });
@@ -223,7 +159,7 @@ async function setUpEach(
 }
 
 function refusalProblem(cluster: Cluster, asked: AskedChange, refused: MembersRefused): Problem {
-  const configuration = configurationOf(refused.configuration, refused.configurationIndex);
+  const configuration = configurationOf(refused);
   switch (refused.reason) {
     case "not-ready":
       return new Problem("unavailable", "The leader has only just begun its term, or woken up.");

@@ -1,19 +1,16 @@
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, deadlineQuery, nodeId, nodeIds } from "../../http/parameters.ts";
+import { nodeId, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { limitReached, withLimit } from "../../routing/attempts.ts";
 import { leaveSigns, survey } from "../../routing/bootstrap.ts";
-import { type Cluster, NODES_MAX } from "../../routing/cluster.ts";
+import { NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
-import { type Api, visit } from "../../routing/visit.ts";
-import type { Call } from "../../routing/world.ts";
+import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import type { Failure, RecoverRefused } from "../../transport/protocol.ts";
+import { json, route } from "../route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
 /** During a change of members, a cluster has both its old and its new members. */
@@ -43,69 +40,46 @@ export const recoveryOutput = z.object({ configuration: configurationOutput }).o
 });
 
 /** `POST …/members/{id}/recover`: a member continues alone, after the others were lost for good. */
-export function recoverRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "post" as const,
-    path: "/v1/clusters/{cluster}/members/{id}/recover",
-    operationId: "recoverMember",
-    summary: "Force the only survivor to continue, and lose data",
-    description:
-      "Only after a majority was lost for good. Makes the member the only voter, with the entries that it holds. Entries that it lacks are lost, acknowledged or not. Members that were given up and come back stop for good as soon as they reach this one. What they acknowledge until then is lost. The request needs no majority. For a cluster other than `main`, `main` must serve, because it has the list of clusters.",
-    tags: ["clusters"],
-    allows: "admin" as const,
-    problems: [
-      "node-not-found",
-      "unavailable",
-      "recovery-has-leader",
-      "recovery-members-differ",
-      "recovery-half-snapshot",
-    ] as const,
-    params: z.object({ cluster: clusterName, id: nodeId }),
-    query: z.strictObject(deadlineQuery),
-    body: recoveryInput,
-    responses: {
-      200: {
-        description: "The member leads alone. It has kept the entries before `configuration.index`.",
-        content: { "application/json": { schema: recoveryOutput } },
-      },
-      ...errorResponses,
-    },
-  };
-  serve(routes, operation, async (c, { params, query, body }) => {
-    const { call, cluster } = await visit(c, api, query.timeout_ms);
-    return c.json(await recover(api, call, cluster, params.id, body.lost));
-  });
-}
-
-async function recover(
-  api: Api,
-  call: Call,
-  cluster: Cluster,
-  id: NodeId,
-  lost: readonly NodeId[],
-): Promise<z.infer<typeof recoveryOutput>> {
-  const node = await findNode(api, call, cluster, id);
-  const answer = await api.router.recover(call, cluster, node, lost);
-  if (answer.kind === "failure") throw failureProblem(node, answer);
-  const configuration = configurationOf(answer.configuration, answer.configurationIndex);
-  if (answer.kind === "recover-refused") throw refusalProblem(answer, configuration);
-  await leaveSigns(call.nodes, cluster, answer);
-  return { configuration };
-}
+export const recoverMember = route({
+  summary: "Force the only survivor to continue, and lose data",
+  description:
+    "Only after a majority was lost for good. Makes the member the only voter, with the entries that it holds. Entries that it lacks are lost, acknowledged or not. Members that were given up and come back stop for good as soon as they reach this one. What they acknowledge until then is lost. The request needs no majority. For a cluster other than `main`, `main` must serve, because it has the list of clusters.",
+  allows: "admin",
+  problems: [
+    "node-not-found",
+    "unavailable",
+    "recovery-has-leader",
+    "recovery-members-differ",
+    "recovery-half-snapshot",
+  ],
+  params: z.object({ id: nodeId }),
+  body: recoveryInput,
+  responses: {
+    200: json(
+      "The member leads alone. It has kept the entries before `configuration.index`.",
+      recoveryOutput,
+    ),
+  },
+  async handle({ c, api, params, body, visit }) {
+    const at = await visit();
+    const node = await findNode(at, params.id);
+    const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
+    if (answer.kind === "failure") throw failureProblem(node, answer);
+    if (answer.kind === "recover-refused") throw refusalProblem(answer);
+    await leaveSigns(at.call.nodes, at.cluster, answer);
+    return c.json({ configuration: configurationOf(answer) });
+  },
+});
 
 /**
  * Finds a node's address by asking the nodes that can be reached. A node with an unknown number is not called, because the call
  * would create its object in the wrong region.
  */
-async function findNode(
-  { roster, world }: Api,
-  call: Call,
-  cluster: Cluster,
-  id: NodeId,
-): Promise<NodeAddress> {
-  const known = [...roster.present(cluster).members, ...cluster.members];
+async function findNode(at: Visit, id: NodeId): Promise<NodeAddress> {
+  const { api, call, cluster } = at;
+  const known = [...api.roster.present(cluster).members, ...cluster.members];
   // Only half of the time: lost nodes may not answer until the timeout.
-  const { found, limit } = await survey(call.nodes, known, (call.deadline - world.now()) / 2);
+  const { found, limit } = await survey(call.nodes, known, leftMs(at) / 2);
   // Nodes that are silent because of a limit of the account are not lost.
   if (limit !== undefined) throw limitReached(limit);
   const status = found.get(id) ?? "absent";
@@ -114,11 +88,8 @@ async function findNode(
   return { cluster: cluster.name, id, region: status.identity.region };
 }
 
-function refusalProblem(
-  { reason, configuration: inForce }: RecoverRefused,
-  configuration: z.infer<typeof configurationOutput>,
-): Problem {
-  switch (reason) {
+function refusalProblem(refused: RecoverRefused): Problem {
+  switch (refused.reason) {
     case "has-leader":
       return new Problem(
         "recovery-has-leader",
@@ -127,7 +98,8 @@ function refusalProblem(
     case "half-snapshot":
       return new Problem("recovery-half-snapshot", "The node holds only a part of a snapshot.");
     case "other-members": {
-      const members = membersOf(inForce).join(", ");
+      const configuration = configurationOf(refused);
+      const members = membersOf(refused.configuration).join(", ");
       const detail = `The members, as the node knows them, are ${members}: name all of them except the node itself.`;
       return new Problem("recovery-members-differ", detail, { members: { configuration } });
     }

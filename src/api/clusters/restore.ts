@@ -1,17 +1,7 @@
 import { decodeText, isUtf8, parseJson, readBody } from "../../http/body.ts";
-import type { Routes } from "../../http/lazy-app.ts";
 import { isMediaType } from "../../http/media-type.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import {
-  clusterName,
-  consumerName,
-  deadlineQuery,
-  fencingToken,
-  logName,
-  producerId,
-} from "../../http/parameters.ts";
+import { consumerName, fencingToken, logName, producerId } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import {
@@ -30,55 +20,39 @@ import { BatchReader } from "../../log/records.ts";
 import { type RestoreCommand, toSeq } from "../../log/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { type Api, visit } from "../../routing/visit.ts";
+import { binary, route } from "../route.ts";
 
 /** `POST …/clusters/{cluster}/restore`. */
-export function restoreRoute(routes: Routes, api: Api): void {
-  serve(
-    routes,
-    {
-      method: "post",
-      path: "/v1/clusters/{cluster}/restore",
-      operationId: "restoreLogs",
-      summary: "Bring back logs",
-      description:
-        "The body has a few steps, which `timberline restore` or `timberline import` makes. A log gets its records with their sequence numbers, times and producers. It takes no other records until it is whole. Steps that were done already change nothing, so the same request can be sent again.",
-      tags: ["clusters"],
-      allows: "admin",
-      problems: [
-        "log-exists",
-        "log-gone",
-        "log-not-found",
-        "source-not-found",
-        "sequence-mismatch",
-        "producer-sequence-gap",
-        "beyond-tail",
-        "trimmed",
-        "too-large",
-      ],
-      params: z.object({ cluster: clusterName }),
-      query: z.strictObject(deadlineQuery),
-      content: {
-        required: true,
-        content: {
-          "application/vnd.timberline.restore": { schema: { type: "string", format: "binary" } },
-        },
-      },
-      responses: { 204: { description: "All steps are done." }, ...errorResponses },
-    },
-    async (c, { query }) => {
-      const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
-      const { call, cluster } = await visit(c, api, query.timeout_ms);
-      if (commands.length === 0) return c.body(null, 204);
-      const { answers } = await api.router.commands(call, cluster, commands);
-      for (const [at, answer] of answers.entries()) {
-        if (answer.kind === "failure") throw failureProblem(answer.reason, cluster.name, answer.limit);
-        if (isRefused(answer.outcome)) throw refusalProblem(answer.outcome.refusal, commands[at]?.name ?? "");
-      }
-      return c.body(null, 204);
-    },
-  );
-}
+export const restoreLogs = route({
+  summary: "Bring back logs",
+  description:
+    "The body has a few steps, which `timberline restore` or `timberline import` makes. A log gets its records with their sequence numbers, times and producers. It takes no other records until it is whole. Steps that were done already change nothing, so the same request can be sent again.",
+  allows: "admin",
+  problems: [
+    "log-exists",
+    "log-gone",
+    "log-not-found",
+    "source-not-found",
+    "sequence-mismatch",
+    "producer-sequence-gap",
+    "beyond-tail",
+    "trimmed",
+    "too-large",
+  ],
+  content: { required: true, content: { "application/vnd.timberline.restore": binary() } },
+  responses: { 204: { description: "All steps are done." } },
+  async handle({ c, api, visit }) {
+    const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
+    const { call, cluster } = await visit();
+    if (commands.length === 0) return c.body(null, 204);
+    const { answers } = await api.router.toLeader(call, cluster, { kind: "commands", commands });
+    for (const [at, answer] of answers.entries()) {
+      if (answer.kind === "failure") throw failureProblem(answer.reason, cluster.name, answer.limit);
+      if (isRefused(answer.outcome)) throw refusalProblem(answer.outcome.refusal, commands[at]?.name ?? "");
+    }
+    return c.body(null, 204);
+  },
+});
 
 /** The largest body. It has room for the largest batch. */
 export const RESTORE_BODY_BYTES_MAX = 2 * ENTRY_BYTES_MAX;
@@ -119,11 +93,7 @@ const batch = z
     "has damaged records",
   );
 
-const consumer = z.strictObject({
-  kind: z.literal("consumer"),
-  consumer: consumerName,
-  position: seq,
-});
+const consumer = z.strictObject({ kind: z.literal("consumer"), consumer: consumerName, position: seq });
 
 const finish = z.strictObject({
   kind: z.literal("finish"),

@@ -1,51 +1,25 @@
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, deadlineQuery } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { partOf } from "../../raft/configuration.ts";
 import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
-import { type Api, visit } from "../../routing/visit.ts";
-import type { Call } from "../../routing/world.ts";
+import { leftMs, type Visit } from "../../routing/visit.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
 import type { PeerStatus, Status } from "../../transport/status.ts";
+import { json, route } from "../route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
-
-/** `GET /v1/clusters/{cluster}`. */
-export function statusRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "get" as const,
-    path: "/v1/clusters/{cluster}",
-    operationId: "clusterStatus",
-    summary: "The status of a cluster",
-    tags: ["clusters"],
-    allows: "read" as const,
-    params: z.object({ cluster: clusterName }),
-    query: z.strictObject(deadlineQuery),
-    responses: {
-      200: { description: "Its status.", content: { "application/json": { schema: statusOutput } } },
-      ...errorResponses,
-    },
-  };
-  serve(routes, operation, async (c, { query }) => {
-    const { call, cluster } = await visit(c, api, query.timeout_ms);
-    return c.json(await clusterStatus(api, call, cluster));
-  });
-}
 
 /** How long the answer about subscriptions may take, ms. */
 const subscriptionsMsMax = 2_000;
 
 /** Asks all members. Throws the problem `cluster-not-found` if all answer that they belong to no cluster. */
-async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.infer<typeof statusOutput>> {
-  const subscriptionsMs = Math.min(subscriptionsMsMax, call.deadline - api.world.now());
+async function statusOf(at: Visit): Promise<z.infer<typeof statusOutput>> {
+  const { api, call, cluster } = at;
   const [seen, delays] = await Promise.all([
-    surveyCluster(api, call, cluster),
-    delaysIn(call.env.DELIVERERS, cluster, subscriptionsMs),
+    surveyCluster(at),
+    delaysIn(call.env.DELIVERERS, cluster, Math.min(subscriptionsMsMax, leftMs(at))),
   ]);
   // Deleted nodes refuse to answer, and this isolate may not know of the deletion.
   if (seen.statuses.length === 0 && seen.limit === undefined) await api.directory.confirm(call, cluster.name);
@@ -63,7 +37,7 @@ async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.
     stopped_subscriptions: Object.keys(delays?.stopped.longest ?? {}),
     follows_writers: leader?.followsWriters ?? false,
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
-    configuration: configuration && configurationOf(configuration, configurationIndex),
+    configuration: configuration && configurationOf({ configuration, configurationIndex }),
     members: membersSeen(seen, cluster),
   };
 }
@@ -73,11 +47,8 @@ async function clusterStatus(api: Api, call: Call, cluster: Cluster): Promise<z.
  * If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics would
  * say "no leader" until the next append.
  */
-export async function surveyCluster(
-  { roster, router, world }: Api,
-  call: Call,
-  cluster: Cluster,
-): Promise<Survey> {
+export async function surveyCluster({ api, call, cluster }: Visit): Promise<Survey> {
+  const { roster, router, world } = api;
   const seen = await survey(call.nodes, roster.present(cluster).members, call.deadline - world.now());
   const members = membersFound(seen, cluster);
   const sleepers = members.filter(({ id }) =>
@@ -313,3 +284,11 @@ export const statusOutput = z
       members: [{ id: 1, region: "weur", part: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
     },
   });
+
+/** `GET /v1/clusters/{cluster}`. */
+export const clusterStatus = route({
+  summary: "The status of a cluster",
+  allows: "read",
+  responses: { 200: json("Its status.", statusOutput) },
+  handle: async ({ c, visit }) => c.json(await statusOf(await visit())),
+});

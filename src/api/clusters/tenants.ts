@@ -1,17 +1,11 @@
-import type { Context } from "hono";
 import { authorize } from "../../http/auth/auth.ts";
 import { limitsIn, limitsJson } from "../../http/auth/claims.ts";
-import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, cursorOf, deadlineQuery, logPrefix, nameIn } from "../../http/parameters.ts";
-import { serve } from "../../http/route.ts";
+import { cursorInput, cursorOf, cursorOutput, logPrefix, nameIn } from "../../http/parameters.ts";
 import * as z from "../../http/zod.ts";
 import { decodeLimits, encodeLimits, hasLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";
 import { createCommand } from "../../log/state.ts";
 import {
-  type Api,
   ask,
   carryOut,
   type Holdings,
@@ -19,13 +13,11 @@ import {
   newest,
   subscriptionsWithin,
   type Visit,
-  visit,
 } from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
 import type { TenantMeasures } from "../../transport/status.ts";
+import { json, queryWith, route } from "../route.ts";
 import { surveyCluster } from "./status.ts";
-
-const path = "/v1/clusters/{cluster}/tenants";
 
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
@@ -34,7 +26,6 @@ const pageMax = 20;
 const seenMs = 2_000;
 
 const tenantParams = z.object({
-  cluster: clusterName,
   prefix: logPrefix.openapi({
     description: "The prefix of its tokens; a slash in it is written %2F.",
     example: "acme:",
@@ -72,46 +63,20 @@ const tenantOutput = z
   })
   .openapi("Tenant", { example });
 
-type TenantOutput = z.infer<typeof tenantOutput>;
-
 const tenantsOutput = z
-  .object({
-    tenants: z.array(tenantOutput),
-    cursor: z.string().nullable().describe("Asks for the next page; null on the last one."),
-  })
+  .object({ tenants: z.array(tenantOutput), cursor: cursorOutput })
   .openapi("Tenants", { example: { tenants: [example], cursor: null } });
 
-const answers = (description: string, schema: z.ZodType) => ({
-  200: { description, content: { "application/json": { schema } } },
-  ...errorResponses,
-});
-
-/** The routes that show who uses what, and set limits. */
-export function tenantRoutes(routes: Routes, api: Api): void {
-  listRoute(routes, api);
-  getRoute(routes, api);
-  limitsRoute(routes, api);
-}
-
-function listRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "get" as const,
-    path,
-    operationId: "listTenants",
-    summary: "Who uses what",
-    description: "The tenants that have stored limits or subscriptions, and the busiest ones of each node.",
-    tags: ["clusters"],
-    allows: "read" as const,
-    params: z.object({ cluster: clusterName }),
-    query: z.strictObject({
-      ...deadlineQuery,
-      cursor: z.string().optional().describe("The `cursor` of the page before."),
-    }),
-    responses: answers("Tenants, in the order of their prefixes.", tenantsOutput),
-  };
-  serve(routes, operation, async (c, { query: { timeout_ms, cursor } }) => {
+/** `GET …/clusters/{cluster}/tenants`. */
+export const listTenants = route({
+  summary: "Who uses what",
+  description: "The tenants that have stored limits or subscriptions, and the busiest ones of each node.",
+  allows: "read",
+  query: queryWith({ cursor: cursorInput }),
+  responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
+  async handle({ c, query: { cursor }, visit }) {
     const after = cursor === undefined ? null : nameIn(cursor, logPrefix.min(1));
-    const at = await visit(c, api, timeout_ms);
+    const at = await visit();
     const stored = { kind: "documents", name: TENANTS_LOG, prefix: "", after, limit: pageMax + 1 } as const;
     const { result } = await ask(at, stored, newest);
     const documents = result.kind === "documents" ? result.documents : [];
@@ -125,62 +90,44 @@ function listRoute(routes: Routes, api: Api): void {
     const shown = page.filter((prefix) => limited.includes(prefix) || active.includes(prefix));
     const tenants = (await holdingsOf(at, shown, newest)).map((held) => tenantOf(held, seen));
     return c.json({ tenants, cursor: all.length > pageMax ? cursorOf(page.at(-1) ?? "") : null });
-  });
-}
+  },
+});
 
-function getRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "get" as const,
-    path: `${path}/{prefix}`,
-    operationId: "getTenant",
-    summary: "What a tenant uses, and its stored limits",
-    description:
-      "A tenant may ask this about itself. The limits of a shorter prefix and the limits in a token hold too.",
-    tags: ["clusters"],
-    allows: (c: Context<AppEnv>) => authorize(c, "read", c.req.param("prefix") ?? ""),
-    security: [{ bearer: ["read"] }],
-    params: tenantParams,
-    query: z.strictObject(deadlineQuery),
-    responses: answers("The tenant.", tenantOutput),
-  };
-  serve(routes, operation, async (c, { params, query, grant }) => {
-    const at = await visit(c, api, query.timeout_ms);
+/** `GET …/tenants/{prefix}`. */
+export const getTenant = route({
+  summary: "What a tenant uses, and its stored limits",
+  description:
+    "A tenant may ask this about itself. The limits of a shorter prefix and the limits in a token hold too.",
+  allows: (c) => authorize(c, "read", c.req.param("prefix") ?? ""),
+  security: [{ bearer: ["read"] }],
+  params: tenantParams,
+  responses: { 200: json("The tenant.", tenantOutput) },
+  async handle({ c, params, grant, visit }) {
+    const at = await visit();
     const holdings = await holdingsOf(at, [params.prefix], newest);
     const seen = await seenBy(at, grant.prefix === "");
     return c.json(holdings.map((held) => tenantOf(held, seen))[0]);
-  });
-}
+  },
+});
 
-function limitsRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "put" as const,
-    path: `${path}/{prefix}/limits`,
-    operationId: "limitTenant",
-    summary: "Set the limits of a tenant",
-    description:
-      "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already.",
-    tags: ["clusters"],
-    allows: "admin" as const,
-    problems: ["storage-full"] as const,
-    params: tenantParams,
-    query: z.strictObject(deadlineQuery),
-    body: limitsJson,
-    responses: answers("Its limits now.", limitsJson),
-  };
-  serve(routes, operation, async (c, { params, query, body }) => {
-    const at = await visit(c, api, query.timeout_ms);
+/** `PUT …/tenants/{prefix}/limits`. */
+export const limitTenant = route({
+  summary: "Set the limits of a tenant",
+  description:
+    "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already.",
+  allows: "admin",
+  problems: ["storage-full"],
+  params: tenantParams,
+  body: limitsJson,
+  responses: { 200: json("Its limits now.", limitsJson) },
+  async handle({ c, params: { prefix: key }, body, visit }) {
+    const at = await visit();
     await carryOut(at, createCommand(TENANTS_LOG));
     const value = encodeLimits(limitsIn(body));
-    await carryOut(at, {
-      kind: "document",
-      name: TENANTS_LOG,
-      key: params.prefix,
-      value,
-      expectedVersion: null,
-    });
+    await carryOut(at, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
     return c.json(body);
-  });
-}
+  },
+});
 
 /** What the objects of a cluster have seen of its tenants. */
 interface Seen {
@@ -190,8 +137,9 @@ interface Seen {
 
 /** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's share. */
 async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
+  const deadline = api.world.now() + seenMs;
   const [survey, owners] = await Promise.all([
-    asksMembers ? surveyCluster(api, { ...call, deadline: api.world.now() + seenMs }, cluster) : null,
+    asksMembers ? surveyCluster({ api, call: { ...call, deadline }, cluster }) : null,
     ownersIn(call.env.DELIVERERS, cluster, seenMs),
   ]);
   return { measures: survey?.statuses.flatMap(({ measures }) => measures?.tenants ?? []) ?? [], owners };
@@ -200,7 +148,7 @@ async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Prom
 function tenantOf(
   { prefix, limits, logs, bytes, isComplete }: Holdings,
   { measures, owners }: Seen,
-): TenantOutput {
+): z.infer<typeof tenantOutput> {
   const { appendsPerSecond: appends_per_second, ...others } = limits;
   const own = measures.filter(({ tenant }) => tenant === prefix);
   const sum = (name: Exclude<keyof TenantMeasures, "tenant">): number =>

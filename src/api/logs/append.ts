@@ -1,8 +1,5 @@
-import type { Routes } from "../../http/lazy-app.ts";
 import { mediaTypes } from "../../http/media-type.ts";
-import { errorResponses } from "../../http/openapi.ts";
 import {
-  deadlineQuery,
   fencingToken,
   logParams,
   naturalParameter,
@@ -12,17 +9,14 @@ import {
 import { batchInput, readBatch } from "../../http/records-in/append-body.ts";
 import { recordInput } from "../../http/records-in/record-input.ts";
 import { appendedJson, appendOutput } from "../../http/records-out/schemas.ts";
-import { serve } from "../../http/route.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { appendCommand } from "../../log/state.ts";
-import { type Api, carryOut, visit } from "../../routing/visit.ts";
+import { carryOut } from "../../routing/visit.ts";
+import { binary, json, noWrite, queryWith, route } from "../route.ts";
 
-const appendQuery = z.strictObject({
-  ...deadlineQuery,
-  expected_seq: naturalParameter()
-    .optional()
-    .openapi({ description: "Append only if this is the log's tail." }),
+const appendQuery = queryWith({
+  expected_seq: naturalParameter().optional().describe("Append only if this is the log's tail."),
   fencing_token: fencingToken.optional().describe("Append only if this is the log's fencing token."),
   close: z
     .enum(["true", "false"])
@@ -42,87 +36,51 @@ const appendHeaders = z.object({
 });
 
 /** `POST …/logs/{log}/records`. */
-export function appendRoute(routes: Routes, api: Api): void {
-  serve(
-    routes,
-    {
-      method: "post",
-      path: "/v1/logs/{log}/records",
-      operationId: "appendRecords",
-      summary: "Append records, all or none",
-      tags: ["records"],
-      allows: "append",
-      problems: [
-        "log-not-found",
-        "log-gone",
-        "log-incomplete",
-        "log-closed",
-        "content-type-mismatch",
-        "sequence-mismatch",
-        "fenced",
-        "stale-producer-epoch",
-        "producer-sequence-gap",
-        "batch-trimmed",
-        "too-large",
-        "storage-full",
-        "quota-exceeded",
-      ],
-      params: logParams,
-      query: appendQuery,
-      headers: appendHeaders,
-      content: {
-        required: true,
-        content: {
-          [mediaTypes.json]: { schema: batchInput },
-          [mediaTypes.ndjson]: { schema: recordInput.openapi({ description: "One record in each line." }) },
-          [mediaTypes.framed]: {
-            schema: {
-              type: "string",
-              format: "binary",
-              description:
-                "For each record its length (4 bytes, big-endian) and its bytes: the fastest way to append many.",
-            },
-          },
-          "*/*": {
-            schema: {
-              type: "string",
-              format: "binary",
-              description: "Any other type: the body is one record.",
-            },
-          },
-        },
-      },
-      responses: {
-        200: {
-          description: "The records are committed.",
-          content: { "application/json": { schema: appendOutput } },
-        },
-        ...errorResponses,
-      },
+export const appendRecords = route({
+  summary: "Append records, all or none",
+  allows: "append",
+  problems: [
+    ...noWrite,
+    "log-closed",
+    "content-type-mismatch",
+    "sequence-mismatch",
+    "fenced",
+    "stale-producer-epoch",
+    "producer-sequence-gap",
+    "batch-trimmed",
+    "too-large",
+    "storage-full",
+    "quota-exceeded",
+  ],
+  params: logParams,
+  query: appendQuery,
+  headers: appendHeaders,
+  content: {
+    required: true,
+    content: {
+      [mediaTypes.json]: { schema: batchInput },
+      [mediaTypes.ndjson]: { schema: recordInput.openapi({ description: "One record in each line." }) },
+      [mediaTypes.framed]: binary(
+        "For each record its length (4 bytes, big-endian) and its bytes: the fastest way to append many.",
+      ),
+      "*/*": binary("Any other type: the body is one record."),
     },
-    async (c, { params: { log: name }, query, headers }) => {
-      const conditions = {
-        expectedSeq: expectedSeq(query, headers),
-        producer: producerOf(headers),
-        fencingToken: query.fencing_token ?? null,
-        closes: query.close === "true",
-      };
-      const { contentType, ...batch } = await readBatch(c.req.raw);
-      const command = appendCommand(name, batch, { ...conditions, contentType });
-      return c.json(appendedJson(await carryOut(await visit(c, api, query.timeout_ms), command)));
-    },
-  );
-}
-
-function expectedSeq(
-  query: z.infer<typeof appendQuery>,
-  headers: z.infer<typeof appendHeaders>,
-): number | null {
-  const token = headers["if-match"];
-  if (token !== undefined && query.expected_seq !== undefined) {
-    throw invalidRequest("header", [
-      { path: ["if-match"], message: "has the same meaning as expected_seq: give one" },
-    ]);
-  }
-  return query.expected_seq ?? token ?? null;
-}
+  },
+  responses: { 200: json("The records are committed.", appendOutput) },
+  async handle({ c, params: { log: name }, query, headers, visit }) {
+    const tail = headers["if-match"];
+    if (tail !== undefined && query.expected_seq !== undefined)
+      throw invalidRequest("header", [
+        { path: ["if-match"], message: "has the same meaning as expected_seq: give one" },
+      ]);
+    const conditions = {
+      expectedSeq: query.expected_seq ?? tail ?? null,
+      producer: producerOf(headers),
+      fencingToken: query.fencing_token ?? null,
+      closes: query.close === "true",
+    };
+    const { contentType, ...batch } = await readBatch(c.req.raw);
+    const command = appendCommand(name, batch, { ...conditions, contentType });
+    return c.json(appendedJson(await carryOut(await visit(), command)));
+  },
+});

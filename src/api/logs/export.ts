@@ -1,17 +1,15 @@
-import type { Routes } from "../../http/lazy-app.ts";
 import { mediaTypes } from "../../http/media-type.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { deadlineQuery, logParams, naturalParameter } from "../../http/parameters.ts";
+import { logParams, naturalParameter } from "../../http/parameters.ts";
 import { paidBlob } from "../../http/payer.ts";
 import { pageBytes } from "../../http/records-out/page-body.ts";
 import { pageHeaderDocs } from "../../http/records-out/page-header-docs.ts";
 import { recordOutput } from "../../http/records-out/schemas.ts";
-import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { toSeq } from "../../log/types.ts";
 import { assertWithin } from "../../routing/page-reader.ts";
-import { type Api, ask, found, newest, visit } from "../../routing/visit.ts";
+import { ask, found, newest } from "../../routing/visit.ts";
 import type { Exported, ExportedBatch } from "../../transport/protocol.ts";
+import { noLog, queryWith, route } from "../route.ts";
 
 const pageBytesMax = 1_048_576;
 
@@ -27,59 +25,42 @@ const exportedRecord = recordOutput
   .openapi("ExportedRecord", { description: "One record in each line." });
 
 /** `GET …/logs/{log}/export`. */
-export function exportRoute(routes: Routes, api: Api): void {
-  serve(
-    routes,
-    {
-      method: "get",
-      path: "/v1/logs/{log}/export",
-      operationId: "exportRecords",
-      summary: "Read records with their producers",
-      description: "A page for `timberline export`. The next one begins at `Timberline-Next`.",
-      tags: ["records"],
-      allows: "read",
-      problems: ["log-not-found", "log-gone", "trimmed", "beyond-tail"],
-      params: logParams,
-      query: z.strictObject({
-        ...deadlineQuery,
-        from: naturalParameter()
-          .optional()
-          .openapi({ description: "The first sequence number. By default, the earliest record." }),
-        until: naturalParameter()
-          .optional()
-          .openapi({ description: "No record at or after this sequence number." }),
-      }),
-      responses: {
-        200: {
-          description: "Records.",
-          headers,
-          content: { [mediaTypes.ndjson]: { schema: exportedRecord } },
-        },
-        ...errorResponses,
+export const exportRecords = route({
+  summary: "Read records with their producers",
+  description: "A page for `timberline export`. The next one begins at `Timberline-Next`.",
+  allows: "read",
+  problems: [...noLog, "trimmed", "beyond-tail"],
+  params: logParams,
+  query: queryWith({
+    from: naturalParameter()
+      .optional()
+      .describe("The first sequence number. By default, the earliest record."),
+    until: naturalParameter().optional().describe("No record at or after this sequence number."),
+  }),
+  responses: {
+    200: { description: "Records.", headers, content: { [mediaTypes.ndjson]: { schema: exportedRecord } } },
+  },
+  async handle({ c, params: { log: name }, query: { from, until }, visit }) {
+    const query = { kind: "export", name, from: from ?? 0, bytesMax: pageBytesMax } as const;
+    const answer = await ask(await visit(), query, newest);
+    const whole = found(answer, name);
+    const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
+    const page = { ...whole, next };
+    // A page that begins after `from` would silently leave out records.
+    if (from !== undefined)
+      assertWithin({ at: "seq", seq: from }, { earliest: page.from, tail: page.tail }, name);
+    const lines = new Blob(page.batches.map((batch) => linesOf(page, batch)));
+    return new Response(await paidBlob(c.req.raw, lines), {
+      headers: {
+        "Content-Type": mediaTypes.ndjson,
+        "Cache-Control": "no-store",
+        "Timberline-Index": String(answer.index),
+        "Timberline-Next": String(page.next),
+        "Timberline-Tail": String(page.tail),
       },
-    },
-    async (c, { params: { log: name }, query: { from, until, timeout_ms } }) => {
-      const query = { kind: "export", name, from: from ?? 0, bytesMax: pageBytesMax } as const;
-      const answer = await ask(await visit(c, api, timeout_ms), query, newest);
-      const whole = found(answer, name);
-      const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
-      const page = { ...whole, next };
-      // A page that begins after `from` would silently leave out records.
-      if (from !== undefined)
-        assertWithin({ at: "seq", seq: from }, { earliest: page.from, tail: page.tail }, name);
-      const lines = new Blob(page.batches.map((batch) => linesOf(page, batch)));
-      return new Response(await paidBlob(c.req.raw, lines), {
-        headers: {
-          "Content-Type": mediaTypes.ndjson,
-          "Cache-Control": "no-store",
-          "Timberline-Index": String(answer.index),
-          "Timberline-Next": String(page.next),
-          "Timberline-Tail": String(page.tail),
-        },
-      });
-    },
-  );
-}
+    });
+  },
+});
 
 /** The records of a batch as lines of NDJSON. */
 function linesOf({ from, next }: Exported, batch: ExportedBatch): Uint8Array<ArrayBuffer> | string {

@@ -58,14 +58,13 @@ export async function followByEvents(followed: Followed): Promise<Response> {
   const silenceMs = waitWithin(page.state, Math.max(shortestBeatMs, followed.query.wait || SILENCE_MS));
   // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
   const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
-  const stream = eventStream(
-    webSocket,
+  const stream = eventStream(webSocket, {
     silenceMs,
-    renewals(followed, page.state),
-    lastsMs(followed, page.state),
-    payers.get(followed.c.req.raw),
     firstId,
-  );
+    beats: renewals(followed, page.state),
+    lastsMs: lastsMs(followed, page.state),
+    payer: payers.get(followed.c.req.raw),
+  });
   return new Response(stream, { headers });
 }
 
@@ -134,23 +133,23 @@ interface Beat {
   readonly run: () => void;
 }
 
+interface EventOptions {
+  /** The silence after which a sign of life is due, ms. */
+  readonly silenceMs: number;
+  /** The id that the stream has before its first event. */
+  readonly firstId?: number | null;
+  readonly beats?: readonly Beat[];
+  readonly lastsMs?: number | null;
+  readonly payer?: Payer | undefined;
+}
+
 /**
  * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them. The bytes
  * that wait here are at most the tail's credit plus one batch. The stream ends when the tail ends, after `lastsMs` (null: never),
  * or when `payer` has no room left. A new request then learns the reason, or continues at another node.
  */
-export function eventStream(
-  socket: NodeSocket,
-  silenceMs: number,
-  beats: readonly Beat[] = [],
-  lastsMs: number | null = null,
-  payer?: Payer,
-  firstId: number | null = null,
-): ReadableStream<Uint8Array> {
-  const opening = `retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
-  const relay = new EventRelay(socket, opening, silenceMs, beats, payer);
-  if (lastsMs !== null) relay.endAfter(lastsMs);
-  return new ReadableStream<Uint8Array>(relay, { highWaterMark: 0 });
+export function eventStream(socket: NodeSocket, options: EventOptions): ReadableStream<Uint8Array> {
+  return new ReadableStream<Uint8Array>(new EventRelay(socket, options), { highWaterMark: 0 });
 }
 
 class EventRelay implements UnderlyingSource<Uint8Array> {
@@ -163,18 +162,16 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   /** Credit of the tail that was used and not given back yet, bytes. */
   #taken = 0;
 
-  constructor(
-    socket: NodeSocket,
-    opening: string,
-    silenceMs: number,
-    beats: readonly Beat[],
-    payer: Payer | undefined,
-  ) {
+  constructor(socket: NodeSocket, options: EventOptions) {
+    const { silenceMs, firstId = null, beats = [], lastsMs = null, payer } = options;
     this.#socket = socket;
     this.#waiting = new UnreadBytes(payer);
-    this.#waiting.add(utf8.encode(opening));
+    this.#waiting.add(
+      utf8.encode(`retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`),
+    );
     const all = [...beats, { everyMs: silenceMs, run: () => this.#breakSilence() }];
     this.#timers = all.map(({ everyMs, run }) => setInterval(run, everyMs));
+    if (lastsMs !== null) this.#timers.push(setTimeout(() => this.#hangUp(), lastsMs));
     socket.binaryType = "arraybuffer";
     socket.addEventListener("message", ({ data }) => this.#take(new Uint8Array(data as ArrayBuffer)));
     socket.addEventListener("close", () => this.#end());
@@ -192,10 +189,6 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     if (!this.#waiting.isRead) return;
     if (this.#isOver) controller.close();
     else this.#giveBack();
-  }
-
-  endAfter(ms: number): void {
-    this.#timers.push(setTimeout(() => this.#hangUp(), ms));
   }
 
   /** The reader is gone. */

@@ -2,35 +2,37 @@ import type { Context } from "hono";
 import { assertAllowed, assertMayFork, authenticate, type Grant } from "../../http/auth/auth.ts";
 import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
 import {
   consistencyQuery,
+  cursorInput,
   cursorOf,
-  deadlineQuery,
+  fencingToken,
   logName,
   logParams,
   logPrefix,
   nameIn,
   naturalParameter,
+  producerHeaders,
+  producerOf,
 } from "../../http/parameters.ts";
-import { describe, type Operation, serve } from "../../http/route.ts";
+import { header } from "../../http/records-out/page-header-docs.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";
 import type { Created } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
+import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";
 import {
-  type Api,
   ask,
-  type Consistency,
   carryOut,
-  describeLog,
+  describeLog as described,
+  type Freshness,
+  notOlderThan,
   type Visit,
-  visit,
 } from "../../routing/visit.ts";
 import type { Description, Logs, LogsQuery } from "../../transport/protocol.ts";
+import { json, noLog, noWrite, type Route, route } from "../route.ts";
 import {
   createdOutput,
   type LogInput,
@@ -41,54 +43,36 @@ import {
   settingsOf,
 } from "./schemas.ts";
 
-const json = { content: { "application/json": { schema: createdOutput } } };
-
 /** `PUT …/logs/{log}`. */
-export function createRoute(routes: Routes, api: Api): void {
-  serve(
-    routes,
-    {
-      method: "put",
-      path: "/v1/logs/{log}",
-      operationId: "createLog",
-      summary: "Create a log, or set its retention or archive rule",
-      description:
-        "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice, unless it comes back as a fork. With `fork`, an existing log must be this same fork, and still open (`log-exists`).",
-      tags: ["logs"],
-      allows: "admin",
-      problems: [
-        "log-exists",
-        "log-gone",
-        "log-incomplete",
-        "source-not-found",
-        "source-gone",
-        "content-type-mismatch",
-        "beyond-tail",
-        "trimmed",
-        "fork-too-deep",
-        "storage-full",
-        "quota-exceeded",
-      ],
-      params: logParams,
-      query: z.strictObject(deadlineQuery),
-      body: logInput.optional(),
-      responses: {
-        200: { description: "It existed already.", ...json },
-        201: { description: "It was created.", ...json },
-        ...errorResponses,
-      },
-    },
-    async (c, { params: { log: name }, query, body = {}, grant }) => {
-      if (body.fork !== undefined) assertMayFork(c, grant, body.fork.source);
-      if (body.expires_at !== undefined && body.expires_at <= api.world.now())
-        throw invalidBody([
-          { path: ["expires_at"], message: "must be in the future, in ms since the epoch" },
-        ]);
-      const outcome = await create(await visit(c, api, query.timeout_ms), name, body);
-      return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
-    },
-  );
-}
+export const createLog = route({
+  summary: "Create a log, or set its retention or archive rule",
+  description:
+    "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice, unless it comes back as a fork. With `fork`, an existing log must be this same fork, and still open (`log-exists`).",
+  allows: "admin",
+  problems: [
+    "log-exists",
+    "log-gone",
+    "log-incomplete",
+    "source-not-found",
+    "source-gone",
+    "content-type-mismatch",
+    "beyond-tail",
+    "trimmed",
+    "fork-too-deep",
+    "storage-full",
+    "quota-exceeded",
+  ],
+  params: logParams,
+  body: logInput.optional(),
+  responses: { 200: json("It existed already.", createdOutput), 201: json("It was created.", createdOutput) },
+  async handle({ c, api, params: { log: name }, body = {}, grant, visit }) {
+    if (body.fork !== undefined) assertMayFork(c, grant, body.fork.source);
+    if (body.expires_at !== undefined && body.expires_at <= api.world.now())
+      throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
+    const outcome = await create(await visit(), name, body);
+    return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
+  },
+});
 
 async function create(at: Visit, name: string, input: LogInput): Promise<Created> {
   const { source, until = null } = input.fork ?? {};
@@ -103,56 +87,35 @@ async function create(at: Visit, name: string, input: LogInput): Promise<Created
   return carryOut(at, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
 }
 
-const headers = {
-  ETag: {
-    description: "The tail token, for `If-Match` of an append.",
-    schema: { type: "string" as const },
-  },
-  "Timberline-Tail": { description: "The next sequence number.", schema: { type: "integer" as const } },
-  "Timberline-Index": {
-    description: "The committed index as of which this is true.",
-    schema: { type: "integer" as const },
-  },
+const tailHeaders = {
+  ETag: header("string", "The tail token, for `If-Match` of an append."),
+  "Timberline-Tail": header("integer", "The next sequence number."),
+  "Timberline-Index": header("integer", "The committed index as of which this is true."),
 };
 
-/** `GET` and `HEAD` of `…/logs/{log}`. */
-export function describeRoute(routes: Routes, api: Api): void {
-  const shared = {
-    path: "/v1/logs/{log}",
-    tags: ["logs"],
+function describing(summary: string, answer: ReturnType<typeof json>): Route {
+  return route({
+    summary,
     allows: "read",
-    problems: ["log-not-found", "log-gone"],
+    problems: noLog,
     params: logParams,
     query: z.strictObject(consistencyQuery),
-  } as const satisfies Partial<Operation>;
-  const get = {
-    ...shared,
-    method: "get",
-    operationId: "describeLog",
-    summary: "Describe a log",
-    responses: {
-      200: { description: "The log.", headers, content: { "application/json": { schema: logOutput } } },
-      ...errorResponses,
+    responses: { 200: { ...answer, headers: tailHeaders } },
+    async handle({ c, params, query, visit }) {
+      const { log, index } = await described(await visit(), params.log, query, false);
+      return c.json(logOf(log), 200, {
+        "Cache-Control": "no-store",
+        ETag: `"${log.tail}"`,
+        "Timberline-Tail": String(log.tail),
+        "Timberline-Index": String(index),
+      });
     },
-  } as const;
-  describe(routes, {
-    ...shared,
-    method: "head",
-    operationId: "headLog",
-    summary: "A log's tail, in headers",
-    responses: { 200: { description: "The log.", headers }, ...errorResponses },
-  });
-  serve(routes, get, async (c, { params, query }) => {
-    const at = await visit(c, api, query.timeout_ms);
-    const { log, index } = await describeLog(at, params.log, query, false);
-    return c.json(logOf(log), 200, {
-      "Cache-Control": "no-store",
-      ETag: `"${log.tail}"`,
-      "Timberline-Tail": String(log.tail),
-      "Timberline-Index": String(index),
-    });
   });
 }
+
+/** `GET` and `HEAD` of `…/logs/{log}`. */
+export const describeLog = describing("Describe a log", json("The log.", logOutput));
+export const headLog = describing("A log's tail, in headers", { description: "The log." });
 
 /** The name in a cursor. A search may pause at a system log. */
 const lastName = z.union([logName, z.enum(systemLogs)]);
@@ -176,7 +139,7 @@ const listQuery = z.strictObject({
   limit: naturalParameter(1, 1_000)
     .default(100)
     .openapi({ description: "The most logs in a page.", default: 100 }),
-  cursor: z.string().optional().describe("The `cursor` of the page before."),
+  cursor: cursorInput,
 });
 
 const logsOutput = z
@@ -191,37 +154,22 @@ const logsOutput = z
   .openapi("Logs", { example: { logs: [logExample], prefix: "", cursor: null } });
 
 /** `GET …/logs`. */
-export function listRoute(routes: Routes, api: Api): void {
-  serve(
-    routes,
-    {
-      method: "get",
-      path: "/v1/logs",
-      operationId: "listLogs",
-      summary: "List logs by name",
-      tags: ["logs"],
-      allows: authorizeList,
-      security: [{ bearer: ["read"] }],
-      query: listQuery,
-      responses: {
-        200: {
-          description: "Logs, in the order of their names.",
-          content: { "application/json": { schema: logsOutput } },
-        },
-        ...errorResponses,
-      },
-    },
-    async (c, { query: { contains, forks_of, limit, cursor, ...options }, grant }) => {
-      const prefix = options.prefix || grant.prefix;
-      const after = cursor === undefined ? null : nameIn(cursor, lastName);
-      const query = { kind: "logs", prefix, contains, forksOf: forks_of ?? null, after } as const;
-      const found = await listed(await visit(c, api, options.timeout_ms), query, limit, options);
-      const logs = found.logs.slice(0, limit).map(logOf);
-      const last = found.logs.length > limit ? logs.at(-1)?.name : found.next;
-      return c.json({ logs, prefix, cursor: last ? cursorOf(last) : null });
-    },
-  );
-}
+export const listLogs = route({
+  summary: "List logs by name",
+  allows: authorizeList,
+  security: [{ bearer: ["read"] }],
+  query: listQuery,
+  responses: { 200: json("Logs, in the order of their names.", logsOutput) },
+  async handle({ c, query: { contains, forks_of, limit, cursor, ...options }, grant, visit }) {
+    const prefix = options.prefix || grant.prefix;
+    const after = cursor === undefined ? null : nameIn(cursor, lastName);
+    const query = { kind: "logs", prefix, contains, forksOf: forks_of ?? null, after } as const;
+    const found = await listed(await visit(), query, limit, options);
+    const logs = found.logs.slice(0, limit).map(logOf);
+    const last = found.logs.length > limit ? logs.at(-1)?.name : found.next;
+    return c.json({ logs, prefix, cursor: last ? cursorOf(last) : null });
+  },
+});
 
 /**
  * Lists up to `limit` + 1 logs: the extra one shows that a next page exists. A node looks at a few logs at a time, and serves
@@ -231,7 +179,7 @@ async function listed(
   at: Visit,
   query: Omit<LogsQuery, "limit">,
   limit: number,
-  options: Omit<Consistency, "timeout_ms">,
+  options: Freshness,
 ): Promise<Pick<Logs, "logs" | "next">> {
   const logs: Description[] = [];
   let next = query.after;
@@ -243,7 +191,7 @@ async function listed(
     next = result.next;
     if (next === null) break;
     // Later steps see at least as much, and need not ask the leader again.
-    freshness = { consistency: "local", min_index: index };
+    freshness = notOlderThan(index);
   }
   return { logs, next };
 }
@@ -256,24 +204,94 @@ async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
 }
 
 /** `DELETE …/logs/{log}`. */
-export function deleteRoute(routes: Routes, api: Api): void {
-  serve(
-    routes,
-    {
-      method: "delete",
-      path: "/v1/logs/{log}",
-      operationId: "deleteLog",
-      summary: "Delete a log and its records",
-      tags: ["logs"],
-      allows: "admin",
-      problems: ["log-not-found", "log-gone"],
-      params: logParams,
-      query: z.strictObject(deadlineQuery),
-      responses: { 204: { description: "It is deleted." }, ...errorResponses },
-    },
-    async (c, { params, query }) => {
-      await carryOut(await visit(c, api, query.timeout_ms), { kind: "delete", name: params.log });
-      return c.body(null, 204);
-    },
-  );
+export const deleteLog = route({
+  summary: "Delete a log and its records",
+  allows: "admin",
+  problems: noLog,
+  params: logParams,
+  responses: { 204: { description: "It is deleted." } },
+  async handle({ c, params, visit }) {
+    await carryOut(await visit(), { kind: "delete", name: params.log });
+    return c.body(null, 204);
+  },
+});
+
+export const changedOutput = z
+  .object({
+    ...logOutput.pick({ earliest: true, tail: true, closed: true, fencing_token: true }).shape,
+    duplicate: z.boolean().describe("The producer had closed the log already."),
+  })
+  .openapi("LogChanged", {
+    example: { earliest: 1, tail: 2, closed: false, fencing_token: null, duplicate: false },
+  });
+
+const changed = { 200: json("The log has this state.", changedOutput) };
+
+const trimInput = z
+  .strictObject({ before: z.int().min(0).describe("Records before this sequence number are dropped.") })
+  .openapi("TrimInput", { example: { before: 1 } });
+
+/** `POST …/logs/{log}/trim`. */
+export const trimLog = route({
+  summary: "Drop the first records",
+  description: "A trim can't be undone. Idempotent.",
+  allows: "admin",
+  problems: [...noWrite, "beyond-tail"],
+  params: logParams,
+  body: trimInput,
+  responses: changed,
+  handle: async ({ params: { log: name }, body, visit }) =>
+    change(await visit(), { kind: "trim", name, ...body }),
+});
+
+const fenceInput = z
+  .strictObject({
+    token: fencingToken
+      .nullable()
+      .describe("From now on an append with another token is refused; null removes the token."),
+    expected: fencingToken
+      .nullable()
+      .optional()
+      .describe("Only if this is the token in force; null: only if there is none."),
+  })
+  .openapi("FenceInput", { example: { token: "writer-2" } });
+
+/** `POST …/logs/{log}/fence`. */
+export const fenceLog = route({
+  summary: "Set the fencing token",
+  description: "Writers that send another token are refused from now on. Writers that send none are not.",
+  allows: "append",
+  problems: [...noWrite, "fenced"],
+  params: logParams,
+  body: fenceInput,
+  responses: changed,
+  async handle({ params: { log: name }, body: { token, expected }, visit }) {
+    return change(await visit(), { kind: "fence", name, token, ...(expected !== undefined && { expected }) });
+  },
+});
+
+/** `POST …/logs/{log}/close`. */
+export const closeLog = route({
+  summary: "Close a log",
+  description:
+    "The log never takes records again, and its readers learn that it ends. Idempotent. With a producer's headers, the close is that producer's next batch: if another client has closed the log, the answer is `log-closed`.",
+  allows: "append",
+  problems: [...noWrite, "log-closed", "stale-producer-epoch", "producer-sequence-gap", "batch-trimmed"],
+  params: logParams,
+  headers: z.object(producerHeaders),
+  // A body is refused: its sender probably means a condition, and closing can't be undone.
+  body: z.strictObject({}).optional(),
+  responses: changed,
+  async handle({ params: { log: name }, headers, visit }) {
+    const producer = producerOf(headers);
+    return change(await visit(), { kind: "close", name, producer });
+  },
+});
+
+/** Carries a change out, and answers with the log's state after it. */
+async function change(at: Visit, command: TrimCommand | CloseCommand | FenceCommand): Promise<Response> {
+  const { tail, state, duplicate } = await carryOut(at, command);
+  const { earliest, closed, fencingToken: fencing_token } = state;
+  const output: z.infer<typeof changedOutput> = { earliest, tail, closed, fencing_token, duplicate };
+  return Response.json(output);
 }

@@ -3,21 +3,17 @@ import { assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts
 import { credentialOfFollower, isUpgrade } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
 import { accessTokenQuery, logName } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
-import { type Api, ask, visit } from "../../routing/visit.ts";
+import { ask, notOlderThan } from "../../routing/visit.ts";
 import { clientMessage } from "../../sessions/input.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../sessions/open-socket.ts";
 import { serverMessage } from "../../sessions/output.ts";
+import { route } from "../route.ts";
 import { messageDocs } from "./follow.ts";
-
-/** How long to look for a node for the session, ms. */
-const openTimeoutMs = 10_000;
 
 /** A cluster is one Raft group, so every log leads to the same nodes. Clients name a log in case that changes (decision 23). */
 const sessionLog = logName.optional().openapi({
@@ -26,31 +22,23 @@ const sessionLog = logName.optional().openapi({
 });
 
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
-export function openSessionRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "get" as const,
-    path: "/v1/sessions",
-    operationId: "openSession",
-    summary: "Append to many logs and follow many over one WebSocket",
-    description: `Appends are pipelined and acknowledged in their order; tails have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
-    tags: ["records"],
-    security: [{ bearer: ["read", "append"] }],
-    problems: ["upgrade-required"] as const,
-    query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
-    responses: { 101: { description: "The session has begun." }, ...errorResponses },
-  };
-  serve(routes, operation, (c) => openSession(c, api));
-}
-
-async function openSession(c: Context<AppEnv>, api: Api): Promise<Response> {
-  const grant = await grantOf(c);
-  if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
-  const protocol = protocolOf(c);
-  const at = await visit(c, api, openTimeoutMs);
-  // This query creates `main` if it does not exist yet, and finds out the members.
-  await ask(at, { kind: "names", prefix: "", after: null, limit: 1 }, { consistency: "local", min_index: 0 });
-  return openSocket(at, { face: "session", grant, protocol, position: null });
-}
+export const openSession = route({
+  summary: "Append to many logs and follow many over one WebSocket",
+  description: `Appends are pipelined and acknowledged in their order; tails have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
+  allows: grantOf,
+  security: [{ bearer: ["read", "append"] }],
+  problems: ["upgrade-required"],
+  query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
+  responses: { 101: { description: "The session has begun." } },
+  async handle({ c, grant, visit }) {
+    if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
+    const protocol = protocolOf(c);
+    const at = await visit();
+    // This query creates `main` if it does not exist yet, and finds out the members.
+    await ask(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
+    return openSocket(at, { face: "session", grant, protocol, position: null });
+  },
+});
 
 /** A token that may neither read nor append in this cluster can't open a session. */
 async function grantOf(c: Context<AppEnv>): Promise<Grant> {

@@ -1,16 +1,8 @@
 import type { Context } from "hono";
-import { authorize, type Grant } from "../../http/auth/auth.ts";
+import { authorize } from "../../http/auth/auth.ts";
 import { credentialOfFollower, isUpgrade } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
-import {
-  mediaTypes,
-  negotiate,
-  type PageFormat,
-  prefersEvents,
-  type ReadFormat,
-} from "../../http/media-type.ts";
-import { errorResponses } from "../../http/openapi.ts";
+import { mediaTypes, negotiate, prefersEvents, type ReadFormat } from "../../http/media-type.ts";
 import { logParams } from "../../http/parameters.ts";
 import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../http/records-out/page-header-docs.ts";
 import {
@@ -25,17 +17,16 @@ import {
 import {
   PAGE_BYTES_DEFAULT,
   PAGE_RECORDS_MAX,
-  type ReadQuery,
   readHeaders,
   readQuery,
 } from "../../http/records-out/read-parameters.ts";
 import { recordOutput } from "../../http/records-out/schemas.ts";
-import { serve } from "../../http/route.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { PageReader } from "../../routing/page-reader.ts";
-import { type Api, type Consistency, describeLog, type Visit, visit } from "../../routing/visit.ts";
+import { describeLog, type Freshness, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { openBell } from "../../sessions/open-socket.ts";
+import { binary, noLog, route } from "../route.ts";
 import { followByEvents, followBySocket, messageDocs } from "./follow.ts";
 
 /** The default number of records in a page. */
@@ -59,118 +50,77 @@ const pageOutput = z
     },
   });
 
-const binary = (description: string) => ({
-  schema: { type: "string" as const, format: "binary", description },
-});
-
 /** `GET …/logs/{log}/records`. */
-export function readRoute(routes: Routes, api: Api): void {
-  const operation = {
-    method: "get" as const,
-    path: "/v1/logs/{log}/records",
-    operationId: "readRecords",
-    summary: "Read records",
-    description:
-      "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag` and can be cached. A cache may keep it after the records are trimmed or the log is deleted.",
-    tags: ["records"],
-    allows: authorizeReader,
-    security: [{ bearer: ["read"] }],
-    problems: [
-      "log-not-found",
-      "log-gone",
-      "trimmed",
-      "beyond-tail",
-      "not-acceptable",
-      "upgrade-required",
-    ] as const,
-    params: logParams,
-    query: readQuery,
-    headers: readHeaders,
-    responses: {
-      101: { description: `With \`Upgrade: websocket\`: the log is followed, as tail 0. ${messageDocs}` },
-      200: {
-        description: "Records, in the format that `Accept` asks for.",
-        headers: { ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs },
-        content: {
-          [mediaTypes.json]: { schema: pageOutput },
-          [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One record in each line." }) },
-          [mediaTypes.raw]: binary("The bytes of one record."),
-          [mediaTypes.framed]: binary("For each record its length (4 bytes, big-endian) and its bytes."),
-          [mediaTypes.events]: {
-            schema: {
-              type: "string" as const,
-              description:
-                "The log is followed, with an event `record` for each record. An event `closed`, `deleted` or `trimmed` is the last one. If the events end without one of these, connect again.",
-            },
+export const readRecords = route({
+  summary: "Read records",
+  description:
+    "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag` and can be cached. A cache may keep it after the records are trimmed or the log is deleted.",
+  // A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol.
+  allows: (c) => authorize(c, "read", c.req.param("log") ?? "", credentialOfFollower(c, prefersEvents(c))),
+  security: [{ bearer: ["read"] }],
+  problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable", "upgrade-required"],
+  params: logParams,
+  query: readQuery,
+  headers: readHeaders,
+  responses: {
+    101: { description: `With \`Upgrade: websocket\`: the log is followed, as tail 0. ${messageDocs}` },
+    200: {
+      description: "Records, in the format that `Accept` asks for.",
+      headers: { ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs },
+      content: {
+        [mediaTypes.json]: { schema: pageOutput },
+        [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One record in each line." }) },
+        [mediaTypes.raw]: binary("The bytes of one record."),
+        [mediaTypes.framed]: binary("For each record its length (4 bytes, big-endian) and its bytes."),
+        [mediaTypes.events]: {
+          schema: {
+            type: "string",
+            description:
+              "The log is followed, with an event `record` for each record. An event `closed`, `deleted` or `trimmed` is the last one. If the events end without one of these, connect again.",
           },
         },
       },
-      204: {
-        description:
-          "For raw bytes: there is no record yet. For events: the reader has seen all of a closed log.",
-        headers: pageHeaderDocs,
-      },
-      304: { description: "The cached page is still valid.", headers: keptHeaderDocs },
-      ...errorResponses,
     },
-  };
-  serve(routes, operation, (c, { params, query, grant }) => read(c, api, params.log, query, grant));
-}
-
-/** A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol. */
-function authorizeReader(c: Context<AppEnv>): Promise<Grant> {
-  return authorize(c, "read", c.req.param("log") ?? "", credentialOfFollower(c, prefersEvents(c)));
-}
-
-async function read(
-  c: Context<AppEnv>,
-  api: Api,
-  log: string,
-  query: ReadQuery,
-  { expiresAt }: Grant,
-): Promise<Response> {
-  const asked = readingForm(c, negotiate(c));
-  const limit = query.limit ?? (asked.format === "raw" ? 1 : limitDefault);
-  if (asked.format === "raw" && limit !== 1) {
-    const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
-    throw invalidRequest("query", [{ path: ["limit"], message }]);
-  }
-  const at = await visit(c, api, query.timeout_ms);
-  const max_bytes = query.max_bytes ?? PAGE_BYTES_DEFAULT;
-  const options = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
-  const reader = new PageReader(c, api, at.cluster, log, options, openBell);
-  if (asked.form !== "page") {
-    const followed = { c, at, log, reader, query, expiresAt };
-    return asked.form === "socket" ? followBySocket(followed) : followByEvents(followed);
-  }
-  const { format } = asked;
-  const wanted = { ...query, limit, max_bytes, format };
-  const kept = await revalidated(at, log, wanted, query, c.req.header("If-None-Match") ?? "");
-  if (kept !== null) return kept;
-  const tokenMs = expiresAt === null ? query.wait : Math.max(0, expiresAt - api.world.now());
-  const { page, index } = await reader.page(query.from, Math.min(query.wait, tokenMs));
-  if (format === "raw" || limit <= PAGE_RECORDS_MAX) return pageResponse(c.req.raw, wanted, page, index);
-  const whole = wholePage(wanted, page);
-  // All records of the long page are committed, so no replica needs to ask the leader again.
-  const rest = { ...options, until: whole.next, consistency: "local", min_index: index } as const;
-  const later = new PageReader(c, api, at.cluster, log, rest, openBell);
-  return longResponse(c.req.raw, { ...wanted, format }, { whole, first: page }, index, (seq) =>
-    later.follow(seq, 0),
-  );
-}
-
-/** How records are read: as a page, or by following the log. */
-type ReadingForm =
-  | { readonly form: "page"; readonly format: PageFormat }
-  | { readonly form: "events" | "socket"; readonly format: null };
+    204: {
+      description:
+        "For raw bytes: there is no record yet. For events: the reader has seen all of a closed log.",
+      headers: pageHeaderDocs,
+    },
+    304: { description: "The cached page is still valid.", headers: keptHeaderDocs },
+  },
+  async handle({ c, api, params: { log }, query, grant: { expiresAt }, visit }) {
+    const format = readingForm(c);
+    const limit = query.limit ?? (format === "raw" ? 1 : limitDefault);
+    if (format === "raw" && limit !== 1) {
+      const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
+      throw invalidRequest("query", [{ path: ["limit"], message }]);
+    }
+    const at = await visit();
+    const max_bytes = query.max_bytes ?? PAGE_BYTES_DEFAULT;
+    const options = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
+    const reader = new PageReader(c, api, at.cluster, log, options, openBell);
+    if (format === "socket" || format === "events") {
+      const followed = { c, at, log, reader, query, expiresAt };
+      return format === "socket" ? followBySocket(followed) : followByEvents(followed);
+    }
+    const wanted = { ...query, limit, max_bytes, format };
+    const kept = await revalidated(at, log, wanted, query, c.req.header("If-None-Match") ?? "");
+    if (kept !== null) return kept;
+    const tokenMs = expiresAt === null ? query.wait : Math.max(0, expiresAt - api.world.now());
+    const { page, index } = await reader.page(query.from, Math.min(query.wait, tokenMs));
+    if (format === "raw" || limit <= PAGE_RECORDS_MAX) return pageResponse(c.req.raw, wanted, page, index);
+    const whole = wholePage(wanted, page);
+    // All records of the long page are committed, so no replica needs to ask the leader again.
+    const rest = { ...options, until: whole.next, ...notOlderThan(index) };
+    const later = new PageReader(c, api, at.cluster, log, rest, openBell);
+    return longResponse(c.req.raw, { ...wanted, format }, { whole, first: page }, index, (seq) =>
+      later.follow(seq, 0),
+    );
+  },
+});
 
 /** The parameters that each form refuses. `If-None-Match` is not among them, because caches add it by themselves. */
-const foreign: Readonly<
-  Record<
-    ReadingForm["form"],
-    { readonly called: string; readonly query: readonly string[]; readonly header: readonly string[] }
-  >
-> = {
+const foreign = {
   page: { called: "a page", query: ["lastEventId"], header: ["Last-Event-ID"] },
   events: { called: "an event stream", query: ["until", "limit", "max_bytes"], header: [] },
   socket: {
@@ -180,22 +130,18 @@ const foreign: Readonly<
   },
 };
 
-/** The form that a request asks for. Throws the problem `invalid-request` for parameters that this form does not use. */
-function readingForm(c: Context<AppEnv>, format: ReadFormat): ReadingForm {
-  const asked = formOf(c, format);
-  const { called, query, header } = foreign[asked.form];
+/** The form in which a request asks for records. Throws the problem `invalid-request` for parameters that this form does not use. */
+function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
+  const format = negotiate(c);
+  const form = isUpgrade(c) ? "socket" : format;
+  const { called, query, header } = foreign[form === "socket" || form === "events" ? form : "page"];
   const issueOf = (name: string) => ({ path: [name], message: `is not for ${called}` });
   const parameters = query.filter((name) => c.req.query(name) !== undefined);
   if (parameters.length > 0) throw invalidRequest("query", parameters.map(issueOf));
   // An empty header counts as absent.
   const headers = header.filter((name) => (c.req.header(name) ?? "") !== "");
   if (headers.length > 0) throw invalidRequest("header", headers.map(issueOf));
-  return asked;
-}
-
-function formOf(c: Context<AppEnv>, format: ReadFormat): ReadingForm {
-  if (isUpgrade(c)) return { form: "socket", format: null };
-  return format === "events" ? { form: "events", format: null } : { form: "page", format };
+  return form;
 }
 
 /**
@@ -206,7 +152,7 @@ async function revalidated(
   visit: Visit,
   name: string,
   asked: AskedPage,
-  options: Consistency,
+  options: Freshness,
   ifNoneMatch: string,
 ): Promise<Response | null> {
   const tag = keptTag(asked, ifNoneMatch);

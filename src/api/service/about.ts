@@ -1,19 +1,16 @@
 import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
 import { type AppEnv, prefixOf } from "../../http/env.ts";
-import type { Description, LazyApp, Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
+import type { Description, LazyApp } from "../../http/lazy-app.ts";
 import { Problem, problemType } from "../../http/problem.ts";
 import { isProblemName, type ProblemName, problemTable } from "../../http/problem-table.ts";
-import { serve } from "../../http/route.ts";
-import { MAIN } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { reachedByMajority } from "../../raft/progress.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import type { Api } from "../../routing/visit.ts";
-import { callOf } from "../../routing/world.ts";
 import { surveyCluster } from "../clusters/status.ts";
+import { json, route } from "../route.ts";
 
 /** The version of package.json. A test compares them. */
 const version = "1.0.0-rc.1";
@@ -24,59 +21,43 @@ const readyTimeoutMs = 2_000;
 const keptMs = { ready: 1_000, notReady: 100 };
 
 const healthOutput = z.object({ status: z.string() }).openapi("Health", { example: { status: "ready" } });
-const content = { "application/json": { schema: healthOutput } };
 
 const running = { status: "ok", name: "timberline", version };
 const runningOutput = z
   .object({ status: z.string(), name: z.string(), version: z.string() })
   .openapi("Running", { example: running });
 
-/** `GET /healthz` and `GET /readyz`, open to all. */
-export function healthRoutes(routes: Routes, api: Api): void {
-  const healthz = {
-    method: "get" as const,
-    path: "/healthz",
-    operationId: "healthz",
-    summary: "Whether the Worker runs",
-    tags: ["health"],
-    security: [],
-    responses: {
-      200: {
-        description: "It runs this version.",
-        content: { "application/json": { schema: runningOutput } },
-      },
-    },
-  };
-  serve(routes, healthz, (c) => c.json(running));
+/** `GET /healthz`. */
+export const healthz = route({
+  summary: "Whether the Worker runs",
+  responses: { 200: json("It runs this version.", runningOutput) },
+  neverFails: true,
+  handle: ({ c }) => c.json(running),
+});
 
-  const readyz = {
-    method: "get" as const,
-    path: "/readyz",
-    operationId: "readyz",
-    summary: "Whether a leader serves in `main`",
-    description:
-      "Needs no token, wakes no node and creates nothing: it is not ready before `main` is bootstrapped. An answer may be some seconds old.",
-    tags: ["health"],
-    security: [],
-    responses: {
-      200: { description: "A majority of the voters knows the leader.", content },
-      ...errorResponses,
-    },
-  };
-  let last: { readonly isReady: boolean; readonly until: number } | null = null;
-  serve(routes, readyz, async (c) => {
+/** The last answer of `/readyz` in each app, and until when it is repeated. */
+const readiness = new WeakMap<Api, { readonly isReady: boolean; readonly until: number }>();
+
+/** `GET /readyz`. */
+export const readyz = route({
+  summary: "Whether a leader serves in `main`",
+  description:
+    "Needs no token, wakes no node and creates nothing: it is not ready before `main` is bootstrapped. An answer may be some seconds old.",
+  responses: { 200: json("A majority of the voters knows the leader.", healthOutput) },
+  async handle({ c, api, visit }) {
     const now = api.world.now();
-    if (last === null || now >= last.until) {
+    let last = readiness.get(api);
+    if (last === undefined || now >= last.until) {
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
-      if (last !== null) last = { ...last, until: now + keptMs.notReady };
-      const call = callOf(c, api.world, readyTimeoutMs);
-      const isReady = hasLeader(await surveyCluster(api, call, await api.directory.resolve(call, MAIN)));
+      if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
+      const isReady = hasLeader(await surveyCluster(await visit(readyTimeoutMs)));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
+      readiness.set(api, last);
     }
     if (!last.isReady) throw new Problem("no-leader", "The cluster is not ready.");
     return c.json({ status: "ready" });
-  });
-}
+  },
+});
 
 /**
  * Whether a majority follows the leader. A leader that has lost its majority reports itself as leader for an election timeout.
@@ -128,45 +109,27 @@ const kindOutput = z
   .object({ type: z.string(), status: z.int(), title: z.string(), description: z.string() })
   .openapi("ProblemKind");
 
-/** `GET /problems` and `GET /problems/{name}`: the meaning of each `type`. Open to all. */
-export function problemRoutes(routes: Routes): void {
-  const list = {
-    method: "get" as const,
-    path: "/problems",
-    operationId: "listProblems",
-    summary: "All problems of the API",
-    tags: ["problems"],
-    security: [],
-    responses: {
-      200: {
-        description: "All of them.",
-        content: { "application/json": { schema: z.object({ problems: z.array(kindOutput) }) } },
-      },
-    },
-  };
-  serve(routes, list, (c) => {
+/** `GET /problems`. */
+export const listProblems = route({
+  summary: "All problems of the API",
+  responses: { 200: json("All of them.", z.object({ problems: z.array(kindOutput) })) },
+  neverFails: true,
+  handle({ c }) {
     const names = Object.keys(problemTable).filter(isProblemName);
     return c.json({ problems: names.map((name) => outputOf(name, prefixOf(c.env))) });
-  });
+  },
+});
 
-  const one = {
-    method: "get" as const,
-    path: "/problems/{name}",
-    operationId: "describeProblem",
-    summary: "The meaning of a problem",
-    tags: ["problems"],
-    security: [],
-    params: z.object({ name: z.string().openapi({ example: "no-leader" }) }),
-    responses: {
-      200: { description: "The problem.", content: { "application/json": { schema: kindOutput } } },
-      ...errorResponses,
-    },
-  };
-  serve(routes, one, (c, { params: { name } }) => {
+/** `GET /problems/{name}`: the meaning of a problem's `type`. */
+export const describeProblem = route({
+  summary: "The meaning of a problem",
+  params: z.object({ name: z.string().openapi({ example: "no-leader" }) }),
+  responses: { 200: json("The problem.", kindOutput) },
+  handle({ c, params: { name } }) {
     if (!isProblemName(name)) throw new Problem("route-not-found", "There is no such problem.");
-    return c.json(outputOf(name, prefixOf(c.env)), 200);
-  });
-}
+    return c.json(outputOf(name, prefixOf(c.env)));
+  },
+});
 
 function outputOf(name: ProblemName, prefix: string): z.infer<typeof kindOutput> {
   const { status, title, description } = problemTable[name];

@@ -28,31 +28,15 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   ofStatus("uncommitted_bytes"),
 
   // The busiest tenants.
-  counter(
-    "tenant_work_seconds",
-    "Estimated processor time of a tenant's work",
-    byTenant(({ workMs }) => workMs / 1000),
-  ),
-  gauge(
-    "tenant_requests",
-    "A tenant's requests under way.",
-    byTenant(({ requests }) => requests),
-  ),
+  counter("tenant_work_seconds", "Estimated processor time of a tenant's work", byTenant("workMs", 1000)),
+  gauge("tenant_requests", "A tenant's requests under way.", byTenant("requests")),
   gauge(
     "tenant_waiting",
     "Work that waits because its tenant has used its share of the time.",
-    byTenant(({ waiting }) => waiting),
+    byTenant("waiting"),
   ),
-  gauge(
-    "tenant_queued_bytes",
-    "Bytes of a tenant's requests under way.",
-    byTenant(({ queuedBytes }) => queuedBytes),
-  ),
-  gauge(
-    "tenant_sockets",
-    "A tenant's WebSockets and event streams.",
-    byTenant(({ sockets = 0 }) => sockets),
-  ),
+  gauge("tenant_queued_bytes", "Bytes of a tenant's requests under way.", byTenant("queuedBytes")),
+  gauge("tenant_sockets", "A tenant's WebSockets and event streams.", byTenant("sockets")),
 
   // Storage.
   ofStatus("storage_bytes"),
@@ -118,8 +102,10 @@ function ofStatus(name: Plain): Metric<Measured> {
   return gauge(name, memberFacts[name].help, ({ member }) => member[name]);
 }
 
-function byTenant(of: (used: TenantMeasures) => number): Metric<Measured>["of"] {
-  return ({ tenants = [] }) => tenants.map((used) => ({ labels: { tenant: used.tenant }, value: of(used) }));
+/** One sample for each tenant. `unit` divides the measure. */
+function byTenant(measure: Exclude<keyof TenantMeasures, "tenant">, unit = 1): Metric<Measured>["of"] {
+  return ({ tenants = [] }) =>
+    tenants.map((used) => ({ labels: { tenant: used.tenant }, value: (used[measure] ?? 0) / unit }));
 }
 
 const seconds = (ms: number | undefined): number | undefined => ms && ms / 1000;

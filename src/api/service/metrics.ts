@@ -1,24 +1,21 @@
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
-import { clusterName, logName, logPrefix, naturalParameter } from "../../http/parameters.ts";
+import { logName, logPrefix, naturalParameter } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
 import {
-  type Api,
   ask,
   type Holdings,
   holdingsOf,
+  notOlderThan,
   subscriptionsWithin,
   type Visit,
-  visit,
 } from "../../routing/visit.ts";
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
 import { membersSeen, surveyCluster } from "../clusters/status.ts";
+import { route } from "../route.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
 /** The time limit for subscriptions, consumers and tenants once the members have answered, ms. */
@@ -52,45 +49,28 @@ const metricsQuery = z.strictObject({
 });
 
 /** `GET /metrics` for `main`, and `GET /v1/clusters/{cluster}/metrics`. */
-export function metricsRoutes(routes: Routes, api: Api): void {
-  metricsRoute(routes, api, { path: "/metrics", suffix: "", params: z.object({}) });
-  const params = z.object({ cluster: clusterName });
-  metricsRoute(routes, api, { path: "/v1/clusters/{cluster}/metrics", suffix: "InCluster", params });
-}
-
-function metricsRoute(
-  routes: Routes,
-  api: Api,
-  { path, suffix, params }: { path: string; suffix: string; params: z.ZodObject },
-): void {
-  const operation = {
-    method: "get" as const,
-    path,
-    operationId: `metrics${suffix}`,
-    summary: "Metrics of a cluster, in the text format of Prometheus",
-    description:
-      "Asks each member and the object of the subscriptions, and wakes no member. A member that does not answer has only `up` and what the leader knows of it.",
-    tags: ["health"],
-    allows: "read" as const,
-    params,
-    query: metricsQuery,
-    responses: {
-      200: {
-        description: "Lines for each metric. docs/reference/metrics.md explains them.",
-        content: { "text/plain": { schema: z.string() } },
-      },
-      ...errorResponses,
+export const metrics = route({
+  summary: "Metrics of a cluster, in the text format of Prometheus",
+  description:
+    "Asks each member and the object of the subscriptions, and wakes no member. A member that does not answer has only `up` and what the leader knows of it.",
+  allows: "read",
+  query: metricsQuery,
+  responses: {
+    200: {
+      description: "Lines for each metric. docs/reference/metrics.md explains them.",
+      content: { "text/plain": { schema: z.string() } },
     },
-  };
-  serve(routes, operation, async (c, { query }) => {
-    const { call, cluster } = await visit(c, api, query.timeout_ms);
-    const nodes = nodesText(cluster, await surveyCluster(api, call, cluster));
+  },
+  async handle({ c, query, visit }) {
+    const at = await visit();
+    const { cluster } = at;
+    const nodes = nodesText(cluster, await surveyCluster(at));
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates `main` if it does not exist.
     const [delays, consumption, held] = await Promise.all([
       delaysIn(c.env.DELIVERERS, cluster, othersMs),
-      orNothing(consumersOf(await visit(c, api, othersMs), query.consumers)),
-      orNothing(heldBy(await visit(c, api, othersMs), query.tenants, othersMs)),
+      orNothing(consumersOf(await visit(othersMs), query.consumers)),
+      orNothing(heldBy(await visit(othersMs), query.tenants, othersMs)),
     ]);
     const whole = { cluster: cluster.name };
     const others = [
@@ -102,8 +82,10 @@ function metricsRoute(
       exposition("timberline_tenant_", tenantMetrics, held, ({ prefix }) => ({ ...whole, tenant: prefix })),
     ];
     return c.text(nodes + others.join(""), 200, { "Content-Type": expositionType });
-  });
-}
+  },
+});
+
+export const metricsInCluster = metrics;
 
 function nodesText(cluster: Cluster, seen: Survey): string {
   const measured = membersSeen(seen, cluster).map((member) => {
@@ -145,7 +127,7 @@ function delayMetrics(state: keyof SubscriptionDelays, which: string): readonly 
 }
 
 /** The nearest node's own rows are enough, so a cluster that sleeps is not woken. */
-const here = { consistency: "local", min_index: 0 } as const;
+const here = notOlderThan(0);
 
 /** The most consumers of one log that are reported. Reading them is work for a node. */
 const consumersMax = 200;

@@ -2,11 +2,9 @@ import { accepts } from "hono/accepts";
 import { html } from "hono/html";
 import { files, script, style } from "#page";
 import { prefixOf } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
-import { errorResponses } from "../../http/openapi.ts";
 import { Problem } from "../../http/problem.ts";
-import { serve } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
+import { route } from "../route.ts";
 
 /** Links for people and programs, below the prefix of the app. */
 const links = {
@@ -53,25 +51,19 @@ const headers = {
 };
 
 /** `GET /`: the page for people, links for programs. Open to all. */
-export function rootRoute(routes: Routes): void {
-  const operation = {
-    method: "get" as const,
-    path: "/",
-    operationId: "root",
-    summary: "Where to go from here",
-    tags: ["health"],
-    security: [],
-    query: z.strictObject({
-      cluster: z.string().optional().describe("The cluster that the page shows at first."),
-    }),
-    responses: {
-      200: {
-        description: "A page for people, or links as JSON.",
-        content: { "application/json": { schema: rootOutput }, "text/html": { schema: z.string() } },
-      },
+export const root = route({
+  summary: "Where to go from here",
+  query: z.strictObject({
+    cluster: z.string().optional().describe("The cluster that the page shows at first."),
+  }),
+  responses: {
+    200: {
+      description: "A page for people, or links as JSON.",
+      content: { "application/json": { schema: rootOutput }, "text/html": { schema: z.string() } },
     },
-  };
-  serve(routes, operation, (c) => {
+  },
+  neverFails: true,
+  handle({ c }) {
     const supports = ["application/json", "text/html"];
     const format = accepts(c, { header: "Accept", supports, default: "application/json" });
     const prefix = prefixOf(c.env);
@@ -80,28 +72,20 @@ export function rootRoute(routes: Routes): void {
     if (format === "text/html")
       return c.html(pageOf(prefix, shown), 200, { ...headers, "Cache-Control": "no-cache" });
     return c.json({ name: "timberline", links: shown }, 200, headers);
-  });
-}
+  },
+});
 
 /** `GET /page/NAME`: the scripts and the style of the page at `/`. Open to all. Ignores `Accept`. */
-export function pageFilesRoute(routes: Routes): void {
-  const operation = {
-    method: "get" as const,
-    path: "/page/{file}",
-    operationId: "pageFile",
-    summary: "A file of the page at /",
-    tags: ["page"],
-    security: [],
-    params: z.object({ file: z.string() }),
-    responses: {
-      200: {
-        description: "A script or a style sheet. Its name changes with its content.",
-        content: { "text/javascript": { schema: z.string() }, "text/css": { schema: z.string() } },
-      },
-      ...errorResponses,
+export const pageFile = route({
+  summary: "A file of the page at /",
+  params: z.object({ file: z.string() }),
+  responses: {
+    200: {
+      description: "A script or a style sheet. Its name changes with its content.",
+      content: { "text/javascript": { schema: z.string() }, "text/css": { schema: z.string() } },
     },
-  };
-  serve(routes, operation, (c, { params: { file } }) => {
+  },
+  handle({ c, params: { file } }) {
     const text = Object.hasOwn(files, file) ? files[file] : undefined;
     if (text === undefined)
       throw new Problem("route-not-found", `The page has no such file now. Load ${prefixOf(c.env)}/ again.`);
@@ -110,5 +94,5 @@ export function pageFilesRoute(routes: Routes): void {
       "Cache-Control": "public, max-age=31536000, immutable",
       "X-Content-Type-Options": "nosniff",
     });
-  });
-}
+  },
+});

@@ -1,30 +1,28 @@
-const integer = { schema: { type: "integer" as const } };
-const boolean = { schema: { type: "boolean" as const } };
-const string = { schema: { type: "string" as const } };
+/** Documents a header of an answer. */
+export function header(type: "integer" | "boolean" | "string", description: string) {
+  return { description, schema: { type } };
+}
 
 /** The headers of a page, in every format. */
 export const pageHeaderDocs = {
-  "Timberline-Index": {
-    description: "The committed index as of which the page is true; usable as `min_index`.",
-    ...integer,
-  },
-  "Timberline-Next": { description: "Where the next page begins.", ...integer },
-  "Timberline-Tail": { description: "The log's next sequence number.", ...integer },
-  "Timberline-Complete": { description: "False if a limit cut the page.", ...boolean },
-  "Timberline-Closed": { description: "The log is closed, and ends here.", ...boolean },
+  "Timberline-Index": header(
+    "integer",
+    "The committed index as of which the page is true; usable as `min_index`.",
+  ),
+  "Timberline-Next": header("integer", "Where the next page begins."),
+  "Timberline-Tail": header("integer", "The log's next sequence number."),
+  "Timberline-Complete": header("boolean", "False if a limit cut the page."),
+  "Timberline-Closed": header("boolean", "The log is closed, and ends here."),
 };
 
 /** The headers of a page that can be cached. */
 export const keptHeaderDocs = {
-  ETag: { description: "The tag of a page that never changes, for `If-None-Match`.", ...string },
-  "Cache-Control": { description: "`immutable` for a page that never changes.", ...string },
+  ETag: header("string", "The tag of a page that never changes, for `If-None-Match`."),
+  "Cache-Control": header("string", "`immutable` for a page that never changes."),
 };
 
 /** The additional headers of raw bytes. */
 export const rawHeaderDocs = {
-  "Timberline-Seq": { description: "Only for raw bytes: the record's sequence number.", ...integer },
-  "Timberline-Timestamp": {
-    description: "Only for raw bytes: the record's time, ms since the epoch.",
-    ...integer,
-  },
+  "Timberline-Seq": header("integer", "Only for raw bytes: the record's sequence number."),
+  "Timberline-Timestamp": header("integer", "Only for raw bytes: the record's time, ms since the epoch."),
 };

@@ -8,7 +8,7 @@ let reader: ReadableStreamDefaultReader<Uint8Array>;
 beforeEach(() => {
   vi.useFakeTimers();
   socket = new FakeSocket();
-  reader = eventStream(socket, 1_000).getReader();
+  reader = eventStream(socket, { silenceMs: 1_000 }).getReader();
 });
 afterEach(() => {
   vi.useRealTimers();
@@ -64,7 +64,7 @@ describe("an event stream", () => {
   });
 
   test("ends when its time is over, after what came until then, and closes the socket", async () => {
-    reader = eventStream(socket, 1_000, [], 5_000).getReader();
+    reader = eventStream(socket, { silenceMs: 1_000, lastsMs: 5_000 }).getReader();
     await next();
     socket.say("last");
     vi.advanceTimersByTime(4_999);

@@ -1,0 +1,132 @@
+import type { ResponseConfig } from "@asteasolutions/zod-to-openapi";
+import type { Context } from "hono";
+import { authorize, type Grant } from "../http/auth/auth.ts";
+import { decodeText, parseJson, readBody } from "../http/body.ts";
+import type { AppEnv } from "../http/env.ts";
+import type { Routes } from "../http/lazy-app.ts";
+import { parseMediaType } from "../http/media-type.ts";
+import { errorResponses } from "../http/openapi.ts";
+import { clusterName, deadlineQuery, TIMEOUT_MS } from "../http/parameters.ts";
+import { Problem } from "../http/problem.ts";
+import { describe, type Operation } from "../http/route.ts";
+import { invalidBody, queryOf, validated, validatedHeaders } from "../http/validation.ts";
+import * as z from "../http/zod.ts";
+import { type Api, type Visit, visit } from "../routing/visit.ts";
+
+/** A route of the native API. It adds itself to the app, at the place that the table in `app.ts` gives it. */
+export type Route = (
+  routes: Routes,
+  api: Api,
+  place: Pick<Operation, "method" | "path" | "operationId" | "tags">,
+) => void;
+
+/** A route's description for the OpenAPI document, the checks of its requests, and its handler. */
+interface Definition<Params, Query, Headers, Body>
+  extends Pick<Operation, "summary" | "description" | "allows" | "security" | "problems" | "content"> {
+  /** The parameters in the path, except `cluster`. */
+  readonly params?: Params;
+  /** By default `timeout_ms`, or nothing if the route needs no token. */
+  readonly query?: Query;
+  readonly headers?: Headers;
+  readonly body?: Body;
+  /** The answers that are not problems. */
+  readonly responses: Operation["responses"];
+  /** Whether the document leaves out that the answer may be a problem. */
+  readonly neverFails?: true;
+  handle(request: Checked<Params, Query, Headers, Body>): Response | Promise<Response>;
+}
+
+/** A request that has passed the checks of its route. */
+interface Checked<Params, Query, Headers, Body> {
+  readonly c: Context<AppEnv>;
+  readonly api: Api;
+  readonly grant: Grant;
+  readonly params: z.output<Params>;
+  readonly query: z.output<Query>;
+  readonly headers: z.output<Headers>;
+  readonly body: z.output<Body>;
+  /** Begins a visit to the cluster in the path, by default within `timeout_ms`. */
+  visit(timeoutMs?: number): Promise<Visit>;
+}
+
+/** A query of `timeout_ms` and these parameters. */
+export const queryWith = <Shape extends z.ZodRawShape>(shape: Shape) =>
+  z.strictObject({ ...deadlineQuery, ...shape });
+
+const timeoutQuery = z.strictObject(deadlineQuery);
+const noQuery = z.strictObject({});
+
+/**
+ * Defines a route. Without `allows`, it is open to all. The checks before the handler may throw `invalid-request` and the
+ * problems of `authorize` and `bodyOf`.
+ */
+export function route<
+  Params extends z.ZodObject,
+  Headers extends z.ZodObject,
+  Body extends z.ZodType,
+  Query extends z.ZodObject = typeof timeoutQuery,
+>({ handle, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
+  const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
+  return (routes, api, place) => {
+    const withCluster = z.object({ cluster: clusterName, ...params?.shape });
+    describe(routes, {
+      ...place,
+      ...(allows === undefined && { security: [] }),
+      ...definition,
+      ...(place.path.includes("{cluster}") && { params: withCluster }),
+      query,
+      responses: { ...definition.responses, ...(!neverFails && errorResponses) },
+    });
+    routes.on(place.method, place.path, async (c) => {
+      const grant = await grantOf(c, allows);
+      const asked: { readonly timeout_ms?: number } = validated(query, "query", queryOf(c));
+      const path = c.req.param("cluster") === undefined ? params : withCluster;
+      return handle({
+        c,
+        api,
+        grant,
+        query: asked,
+        params: path && validated(path, "path", c.req.param()),
+        headers: headers && validatedHeaders(c, headers),
+        body: body && (await bodyOf(c.req.raw, body)),
+        visit: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => visit(c, api, timeoutMs),
+      } as Checked<Params, Query, Headers, Body>);
+    });
+  };
+}
+
+function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Grant | Promise<Grant> {
+  if (allows === undefined) return { actions: [], prefix: "", cluster: null, expiresAt: null };
+  return typeof allows === "function" ? allows(c) : authorize(c, allows, c.req.param("log") ?? "");
+}
+
+const bodyBytesMax = 4_096;
+
+/** The small JSON body of a request. Throws the problems of `readBody`, `invalid-body` and `unsupported-media-type`. */
+async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
+  const bytes = await readBody(request, bodyBytesMax);
+  if (bytes.length === 0) {
+    if (schema instanceof z.ZodOptional) return undefined;
+    throw new Problem("invalid-body", "The body is empty.");
+  }
+  const { essence } = parseMediaType(request.headers.get("Content-Type"));
+  if (essence !== "application/json")
+    throw new Problem("unsupported-media-type", "The body must be application/json.");
+  const parsed = schema.safeParse(parseJson(decodeText(bytes)));
+  if (parsed.success) return parsed.data;
+  throw invalidBody(parsed.error.issues);
+}
+
+/** Documents an answer of JSON. */
+export function json(description: string, schema: z.ZodType): ResponseConfig {
+  return { description, content: { "application/json": { schema } } };
+}
+
+/** Documents a body of bytes. */
+export function binary(description?: string) {
+  return { schema: { type: "string", format: "binary", ...(description && { description }) } } as const;
+}
+
+/** The problems of any request to an existing log, and of any write to one. */
+export const noLog = ["log-not-found", "log-gone"] as const;
+export const noWrite = [...noLog, "log-incomplete"] as const;
