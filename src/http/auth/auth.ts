@@ -7,13 +7,7 @@ import { Problem } from "../problem.ts";
 import { clusterNameIn, MAIN } from "../scope.ts";
 import { asksForToken } from "./asks-for-token.ts";
 import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
-import {
-  CLOCK_TOLERANCE_S,
-  type TokenSettings,
-  tokenSettings,
-  unauthorized,
-  verified,
-} from "./signed-token.ts";
+import { CLOCK_TOLERANCE_S, keysUrlOf, unauthorized, verified } from "./signed-token.ts";
 
 export type Action = Permissions["actions"][number];
 
@@ -93,9 +87,9 @@ async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | n
   if (env.mount?.authorize) return grantBySite(await env.mount.authorize(withoutForeignCookie(req.raw)));
   assertConfigured(env);
   if (isOpen(env)) return everything;
-  const settings = tokenSettings(env);
+  const keysUrl = keysUrlOf(env);
   if (credential === null) throw unauthorized("The request carries no bearer token.");
-  const grant = await grantOf(credential.token, settings);
+  const grant = await grantOf(credential.token, env, keysUrl);
   if (credential.isInQuery) assertShortLived(grant);
   return grant;
 }
@@ -116,11 +110,11 @@ export function assertConfigured(env: Env): void {
   throw new Problem("misconfigured", `No secret is configured, so every request is refused. ${how}`);
 }
 
-async function grantOf(token: string, settings: TokenSettings): Promise<Grant> {
-  for (const adminToken of settings.adminTokens)
-    if (await timingSafeEqual(token, adminToken)) return everything;
-  const { exp, ...payload } = await verified(token, settings);
-  const { claim } = settings;
+async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
+  for (const adminToken of [env.ADMIN_TOKEN, env.ADMIN_TOKEN_PREVIOUS])
+    if (adminToken && (await timingSafeEqual(token, adminToken))) return everything;
+  const { exp, ...payload } = await verified(token, env, keysUrl);
+  const claim = env.JWT_CLAIM || null;
   const { claims } = await import("./claims.ts");
   const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
   if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))

@@ -10,51 +10,34 @@ export const CLOCK_TOLERANCE_S = 5;
 /** The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted. */
 const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
 
-/** Which tokens are accepted. */
-export interface TokenSettings {
-  readonly adminTokens: readonly string[];
-  /** Secrets of signed tokens (HS256). */
-  readonly secrets: readonly string[];
-  /** The address of an identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. */
-  readonly keysUrl: string | null;
-  /** The required `iss` and `aud` of signed tokens; null: any. */
-  readonly issuer: string | null;
-  readonly audience: string | null;
-  /** The claim that holds the permissions; null: they are claims of the token itself. */
-  readonly claim: string | null;
-}
-
-/** The claims of a signed token (JWT, RFC 7519). Throws the problems `unauthorized` and `unavailable`. */
-export async function verified(token: string, settings: TokenSettings): Promise<JWTPayload> {
+/** The claims of a signed token (JWT, RFC 7519). `keysUrl` comes from `keysUrlOf`. Throws the problems `unauthorized` and `unavailable`. */
+export async function verified(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
   try {
-    return await verify(token, settings);
+    return await verify(token, env, keysUrl);
   } catch (error) {
     if (error instanceof Problem) throw error;
     throw unauthorized(reasonOf(error), error);
   }
 }
 
-async function verify(token: string, settings: TokenSettings): Promise<JWTPayload> {
-  const { keysUrl, secrets, issuer, audience } = settings;
+async function verify(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
+  const { JWT_ISSUER: issuer, JWT_AUDIENCE: audience } = env;
   const expected = {
     clockTolerance: CLOCK_TOLERANCE_S,
-    ...(issuer === null ? {} : { issuer }),
-    ...(audience === null ? {} : { audience }),
+    ...(issuer && { issuer }),
+    ...(audience && { audience }),
   };
   const { alg = "" } = decodeProtectedHeader(token);
-  if (algorithms.secret.includes(alg)) return bySecret(token, secrets, expected);
+  if (algorithms.secret.includes(alg)) return bySecret(token, env, expected);
   if (keysUrl === null || !algorithms.provider.includes(alg)) throw new errors.JOSEAlgNotAllowed();
   const options = { ...expected, algorithms: algorithms.provider };
   return (await jwtVerify(token, providerKeys(keysUrl).keyOf, options)).payload;
 }
 
-async function bySecret(
-  token: string,
-  secrets: readonly string[],
-  expected: JWTVerifyOptions,
-): Promise<JWTPayload> {
+async function bySecret(token: string, env: Env, expected: JWTVerifyOptions): Promise<JWTPayload> {
   const options = { ...expected, algorithms: algorithms.secret };
-  for (const secret of secrets) {
+  for (const secret of [env.JWT_SECRET, env.JWT_SECRET_PREVIOUS]) {
+    if (!secret) continue;
     try {
       return (await jwtVerify(token, await keyOf(secret), options)).payload;
     } catch (error) {
@@ -90,27 +73,13 @@ function reasonOf(error: unknown): string {
   return "The token is not valid.";
 }
 
-/** Reads the settings from the variables. Throws the problem `misconfigured`. */
-export function tokenSettings(env: Env): TokenSettings {
-  const issuer = env.JWT_ISSUER || null;
-  const audience = env.JWT_AUDIENCE || null;
-  const keysUrl = env.JWKS_URL ? checkedUrl(env.JWKS_URL, isLocal(env)) : null;
-  if (keysUrl !== null && issuer === null && audience === null) {
-    const why = "without them a token that the provider issued for another application would be accepted";
-    throw new Problem("misconfigured", `JWKS_URL needs JWT_AUDIENCE or JWT_ISSUER: ${why}.`);
-  }
-  return {
-    adminTokens: [env.ADMIN_TOKEN, env.ADMIN_TOKEN_PREVIOUS].filter(isSet),
-    secrets: [env.JWT_SECRET, env.JWT_SECRET_PREVIOUS].filter(isSet),
-    keysUrl,
-    issuer,
-    audience,
-    claim: env.JWT_CLAIM || null,
-  };
-}
-
-function isSet(value: string | undefined): value is string {
-  return value !== undefined && value !== "";
+/** The address of the identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. Throws `misconfigured`. */
+export function keysUrlOf(env: Env): string | null {
+  if (!env.JWKS_URL) return null;
+  const url = checkedUrl(env.JWKS_URL, isLocal(env));
+  if (env.JWT_ISSUER || env.JWT_AUDIENCE) return url;
+  const why = "without them a token that the provider issued for another application would be accepted";
+  throw new Problem("misconfigured", `JWKS_URL needs JWT_AUDIENCE or JWT_ISSUER: ${why}.`);
 }
 
 /** The address of the keys must be safe: an attacker who can change the keys in transit could make any token. */
