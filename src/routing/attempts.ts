@@ -1,4 +1,5 @@
 import { Problem } from "../http/problem.ts";
+import type { ProblemName } from "../http/problem-table.ts";
 import type { Command } from "../log/types.ts";
 import { type AccountLimit, describeLimit } from "../transport/account-limit.ts";
 import type { Answer, FailureReason } from "../transport/protocol.ts";
@@ -34,54 +35,34 @@ export const limitReached = (limit: AccountLimit | undefined): Problem =>
 
 /** The problem for a node's failure. */
 export function failureProblem(reason: FailureReason, cluster: string, limit?: AccountLimit): Problem {
-  switch (reason) {
-    case "account-limit":
-      return limitReached(limit);
-    case "outcome-unknown":
-      return withLimit(outcomeUnknown(), limit);
-    case "busy":
-      return new Problem("too-many-requests", "The leader accepts no more of this tenant right now.");
-    case "storage-full":
-      return new Problem(
-        reason,
-        `The storage of the cluster ${cluster} has no room for this. Trim or delete logs.`,
-      );
-    case "appends-limit":
-      return new Problem("too-many-requests", "This tenant has reached its limit of appends a second.");
-    case "bytes-limit":
-      return new Problem(
-        "quota-exceeded",
-        "This would pass the tenant's limit of bytes. Trim or delete logs.",
-      );
-    case "logs-limit":
-      return new Problem("quota-exceeded", "This tenant has reached its limit of logs. Delete some.");
-    case "upgrade-under-way":
-      return new Problem(
-        reason,
-        "Some nodes don't run the new version yet, or don't answer, so their version is not known.",
-      );
-    case "too-many-requests":
-      return new Problem(reason, "The node accepts no more requests of this tenant right now.");
-    case "too-many-readers":
-      return new Problem("too-many-requests", "The nodes accept no more readers of this tenant right now.");
-    case "unreadable":
-      return new Problem(reason, "The copies on the asked nodes are damaged.");
-    case "archive-unavailable":
-      return new Problem(reason, "The records are in the archive, which can't be read now.");
-    case "cluster-deleted":
-      return clusterDeleted(cluster);
-    case "timeout":
-      return new Problem("no-leader", "No node could confirm the read in time.");
-    case "not-leader":
-    case "undated":
-    case "superseded":
-    case "no-such-peer":
-    case "no-such-cluster":
-      return new Problem(
-        "no-leader",
-        `No leader of the cluster ${cluster} answered in time. Its status shows which nodes answer.`,
-      );
-  }
+  if (reason === "account-limit") return limitReached(limit);
+  if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
+  if (reason === "cluster-deleted") return clusterDeleted(cluster);
+  const noLeader = `No leader of the cluster ${cluster} answered in time. Its status shows which nodes answer.`;
+  const full = `The storage of the cluster ${cluster} has no room for this. Trim or delete logs.`;
+  const older = "Some nodes don't run the new version yet, or don't answer, so their version is not known.";
+  const problems: Record<typeof reason, readonly [ProblemName, string]> = {
+    busy: ["too-many-requests", "The leader accepts no more of this tenant right now."],
+    "too-many-requests": ["too-many-requests", "The node accepts no more requests of this tenant right now."],
+    "too-many-readers": ["too-many-requests", "The nodes accept no more readers of this tenant right now."],
+    "appends-limit": ["too-many-requests", "This tenant has reached its limit of appends a second."],
+    "bytes-limit": ["quota-exceeded", "This would pass the tenant's limit of bytes. Trim or delete logs."],
+    "logs-limit": ["quota-exceeded", "This tenant has reached its limit of logs. Delete some."],
+    "storage-full": ["storage-full", full],
+    "upgrade-under-way": ["upgrade-under-way", older],
+    unreadable: ["unreadable", "The copies on the asked nodes are damaged."],
+    "archive-unavailable": [
+      "archive-unavailable",
+      "The records are in the archive, which can't be read now.",
+    ],
+    timeout: ["no-leader", "No node could confirm the read in time."],
+    "not-leader": ["no-leader", noLeader],
+    undated: ["no-leader", noLeader],
+    superseded: ["no-leader", noLeader],
+    "no-such-peer": ["no-leader", noLeader],
+    "no-such-cluster": ["no-leader", noLeader],
+  };
+  return new Problem(...problems[reason]);
 }
 
 /** The attempts of one call. */

@@ -45,7 +45,8 @@ async function setUp(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise
   const present = membersFound(seen, cluster);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
-  assertSameRegions(cluster, seen.statuses);
+  const other = seen.statuses.find(({ identity }) => String(identity.regions) !== String(cluster.regions));
+  if (other) throw clusterExists(cluster.name, other.identity.regions);
   await assertNoneLost(nodes, cluster, present, seen);
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => isStarted(seen, id));
@@ -60,11 +61,6 @@ async function setUp(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise
 function isStarted({ found }: Survey, id: NodeId): boolean {
   const answer = found.get(id);
   return typeof answer === "object" && answer.phase === "started";
-}
-
-function assertSameRegions(cluster: Cluster, statuses: readonly Status[]): void {
-  const other = statuses.find(({ identity }) => String(identity.regions) !== String(cluster.regions));
-  if (other) throw clusterExists(cluster.name, other.identity.regions);
 }
 
 /**
@@ -167,7 +163,11 @@ export async function survey(
   await Promise.all(members.map(ask));
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");
   const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
-  return { found, errors, limit, statuses, ...conclusion(statuses) };
+  const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
+  const leader = statuses.find(({ role, currentTerm }) => role === "leader" && currentTerm === term) ?? null;
+  const newest = leader ?? statuses.toSorted((a, b) => compareMarks(markOf(b), markOf(a)))[0];
+  const { configuration = null, configurationIndex = toIndex(0) } = newest ?? {};
+  return { found, errors, limit, statuses, leader, configuration, configurationIndex };
 }
 
 /** The members, learners included. If no node reports any, the members of the bootstrap. */
@@ -180,16 +180,6 @@ function addressesOf(cluster: string, configuration: Configuration): readonly No
   return membersOf(configuration)
     .toSorted((a, b) => a - b)
     .map((id) => ({ cluster, id, region: configuration.regions[id] ?? "" }));
-}
-
-function conclusion(
-  statuses: readonly Status[],
-): Pick<Survey, "leader" | "configuration" | "configurationIndex"> {
-  const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
-  const leader = statuses.find(({ role, currentTerm }) => role === "leader" && currentTerm === term) ?? null;
-  const newest = leader ?? statuses.toSorted((a, b) => compareMarks(markOf(b), markOf(a)))[0];
-  const { configuration = null, configurationIndex = toIndex(0) } = newest ?? {};
-  return { leader, configuration, configurationIndex };
 }
 
 /** A node's status, if it answers within `timeoutMs`. */
