@@ -70,15 +70,13 @@ export async function startTimberline(options: StartOptions = {}): Promise<Local
     stopped ??= cluster.stop().finally(clean);
     return stopped;
   };
-  return { ...controls(cluster.url, nodes, bearer(vars.ADMIN_TOKEN)), stop, [Symbol.asyncDispose]: stop };
-}
-
-type Controls = Pick<LocalTimberline, "url" | "crash" | "moveLeader">;
-
-function controls(url: string, nodes: number, headers: ReturnType<typeof bearer>): Controls {
+  const { url } = cluster;
+  const headers = bearer(vars.ADMIN_TOKEN);
   const leader = async (): Promise<number> => (await currentLeader(url, headers)).leader;
   return {
     url,
+    stop,
+    [Symbol.asyncDispose]: stop,
     async crash(node) {
       const crashed = node ?? (await leader());
       await crashNode(url, crashed, headers);

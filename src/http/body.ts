@@ -183,13 +183,9 @@ export const finishBody: MiddlewareHandler = async (c, next) => {
   if (length !== undefined && (raw.bodyUsed || Number(length) > unwantedBytesMax)) return;
   const { body } = raw;
   if (body === null || body.locked) return;
-  const late = (): Error => new Error("the body did not arrive in time");
   // A failure means that the client is gone, so the answer does not matter.
-  await within(
-    BODY_TIMEOUT_MS,
-    readChunks(raw, unwantedBytesMax, () => {}).catch(() => body.cancel()),
-    late,
-  ).catch(() => undefined);
+  const dropped = readChunks(raw, unwantedBytesMax, () => {}).catch(() => body.cancel());
+  await inTime(dropped).catch(() => undefined);
 };
 
 /** The text of an answer. Null if it has more than `bytesMax`, or too many chunks; the rest is not read. */

@@ -71,19 +71,15 @@ function preferred(c: Context): ReadFormat | undefined {
 }
 
 function formatFor(c: Context): ReadFormat | undefined {
-  const chosen = accepts(c, {
-    header: "Accept",
-    supports: formats,
-    default: "json",
-    match: (wishes) => best(wishes) ?? "",
-  });
+  const chosen = accepts(c, { header: "Accept", supports: formats, default: "json", match: best });
   return formats.find((candidate) => candidate === chosen);
 }
 
-function best(wishes: readonly Wish[]): ReadFormat | undefined {
-  const rated = formats.map((format) => ({ format, q: quality(mediaTypes[format], wishes) }));
-  const top = Math.max(...rated.map(({ q }) => q));
-  return top > 0 ? rated.find(({ q }) => q === top)?.format : undefined;
+/** The first format with the highest weight. Empty: no format is accepted. */
+function best(wishes: readonly Wish[]): string {
+  const weights = formats.map((format) => quality(mediaTypes[format], wishes));
+  const top = Math.max(...weights);
+  return top > 0 ? (formats[weights.indexOf(top)] ?? "") : "";
 }
 
 /** The weight of a type comes from the most specific range that matches. */

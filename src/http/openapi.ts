@@ -12,9 +12,7 @@ export const problemOutput = z
     detail: z.string(),
   })
   .loose()
-  .openapi("Problem", {
-    description: "RFC 9457; some types have more members.",
-  });
+  .openapi("Problem", { description: "RFC 9457; some types have more members." });
 
 export type ProblemOutput = z.infer<typeof problemOutput>;
 
@@ -22,10 +20,7 @@ export const problemContent = { "application/problem+json": { schema: problemOut
 
 /** Every route may answer with a problem. */
 export const errorResponses = {
-  default: {
-    description: "A problem (RFC 9457); GET /problems lists all.",
-    content: problemContent,
-  },
+  default: { description: "A problem (RFC 9457); GET /problems lists all.", content: problemContent },
 };
 
 /** The document's responses for these problems, by status. */

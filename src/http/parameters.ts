@@ -132,10 +132,10 @@ export const producerHeaders = {
   }),
   "producer-epoch": naturalParameter()
     .optional()
-    .openapi({ description: "A new instance of the producer uses a higher epoch." }),
+    .describe("A new instance of the producer uses a higher epoch."),
   "producer-seq": naturalParameter()
     .optional()
-    .openapi({ description: "Counts the producer's batches from 0 within an epoch." }),
+    .describe("Counts the producer's batches from 0 within an epoch."),
 };
 
 type ProducerHeaders = z.infer<z.ZodObject<typeof producerHeaders>>;

@@ -103,15 +103,6 @@ export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream
   return answer.bodyFor(request, bytes.length);
 }
 
-/** As `paidBody`, for a blob. */
-export async function paidBlob(
-  request: Request,
-  blob: Blob,
-): Promise<Blob | Bytes | ReadableStream<Uint8Array>> {
-  const isFree = blob.size <= SMALL_BYTES || !payers.has(request);
-  return isFree ? blob : paidBody(request, new Uint8Array(await blob.arrayBuffer()));
-}
-
 /**
  * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and must not read ahead.
  * Later pages wait for the tenant's share of the time. If a later page gets no place, `whenFull` says what happens.

@@ -20,9 +20,7 @@ const pollMs = 50;
 const asksMax = 3;
 
 const leaderInput = z
-  .strictObject({
-    node: z.int().min(1).describe("The number of the member that becomes the leader."),
-  })
+  .strictObject({ node: z.int().min(1).describe("The number of the member that becomes the leader.") })
   .openapi("LeaderInput", { example: { node: 2 } });
 
 export const leaderOutput = z
@@ -76,7 +74,7 @@ async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number)
 }
 
 /**
- * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`. Only a local cluster has this route, and the document does not list it.
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`. Only a local cluster has this route, and the document leaves it out.
  * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
  */
 export const abortNode: Route = (routes, api, { method, path }) => {

@@ -1,10 +1,11 @@
 import { mediaTypes } from "../../http/media-type.ts";
 import { logParams, naturalParameter } from "../../http/parameters.ts";
-import { paidBlob } from "../../http/payer.ts";
+import { paidBody } from "../../http/payer.ts";
 import { pageBytes } from "../../http/records-out/page-body.ts";
 import { pageHeaderDocs } from "../../http/records-out/page-header-docs.ts";
 import { recordOutput } from "../../http/records-out/schemas.ts";
 import * as z from "../../http/zod.ts";
+import { concat } from "../../log/bytes.ts";
 import { toSeq } from "../../log/types.ts";
 import { assertWithin } from "../../routing/page-reader.ts";
 import { ask, found, newest } from "../../routing/visit.ts";
@@ -49,8 +50,8 @@ export const exportRecords = route({
     // A page that begins after `from` would silently leave out records.
     if (from !== undefined)
       assertWithin({ at: "seq", seq: from }, { earliest: page.from, tail: page.tail }, name);
-    const lines = new Blob(page.batches.map((batch) => linesOf(page, batch)));
-    return new Response(await paidBlob(c.req.raw, lines), {
+    const lines = concat(page.batches.map((batch) => linesOf(page, batch)));
+    return new Response(paidBody(c.req.raw, lines), {
       headers: {
         "Content-Type": mediaTypes.ndjson,
         "Cache-Control": "no-store",
@@ -63,9 +64,9 @@ export const exportRecords = route({
 });
 
 /** The records of a batch as lines of NDJSON. */
-function linesOf({ from, next }: Exported, batch: ExportedBatch): Uint8Array<ArrayBuffer> | string {
+function linesOf({ from, next }: Exported, batch: ExportedBatch): Uint8Array {
   const lines = pageBytes({ from, next, batches: [batch] }, "ndjson");
   if (batch.producer === null) return lines;
   const producer = `,"producer":${JSON.stringify(batch.producer)}}\n`;
-  return new TextDecoder().decode(lines).replaceAll("}\n", () => producer);
+  return new TextEncoder().encode(new TextDecoder().decode(lines).replaceAll("}\n", () => producer));
 }

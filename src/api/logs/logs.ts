@@ -133,9 +133,7 @@ const listQuery = z.strictObject({
     .max(LOG_NAME_LENGTH_MAX)
     .default("")
     .describe("Only logs whose name contains this, in upper or lower case."),
-  forks_of: logName.optional().openapi({
-    description: "Only the forks of this log. Only the newest 1,000 forks are found.",
-  }),
+  forks_of: logName.optional().describe("Only the forks of this log. Only the newest 1,000 forks are found."),
   limit: naturalParameter(1, 1_000)
     .default(100)
     .openapi({ description: "The most logs in a page.", default: 100 }),

@@ -109,13 +109,10 @@ export const readRecords = route({
     const tokenMs = expiresAt === null ? query.wait : Math.max(0, expiresAt - api.world.now());
     const { page, index } = await reader.page(query.from, Math.min(query.wait, tokenMs));
     if (format === "raw" || limit <= PAGE_RECORDS_MAX) return pageResponse(c.req.raw, wanted, page, index);
-    const whole = wholePage(wanted, page);
     // All records of the long page are committed, so no replica needs to ask the leader again.
-    const rest = { ...options, until: whole.next, ...notOlderThan(index) };
+    const rest = { ...options, until: wholePage(wanted, page).next, ...notOlderThan(index) };
     const later = new PageReader(c, api, at.cluster, log, rest, openBell);
-    return longResponse(c.req.raw, { ...wanted, format }, { whole, first: page }, index, (seq) =>
-      later.follow(seq, 0),
-    );
+    return longResponse(c.req.raw, { ...wanted, format }, { page, index }, (seq) => later.follow(seq, 0));
   },
 });
 

@@ -67,18 +67,16 @@ export const metrics = route({
     const nodes = nodesText(cluster, await surveyCluster(at));
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates `main` if it does not exist.
+    const later = await visit(othersMs);
     const [delays, consumption, held] = await Promise.all([
       delaysIn(c.env.DELIVERERS, cluster, othersMs),
-      orNothing(consumersOf(await visit(othersMs), query.consumers)),
-      orNothing(heldBy(await visit(othersMs), query.tenants, othersMs)),
+      Promise.all(query.consumers.map((log) => consumersOf(later, log))).catch(nothing),
+      heldBy(later, query.tenants, othersMs).catch(nothing),
     ]);
     const whole = { cluster: cluster.name };
     const others = [
       exposition("timberline_", subscriptionMetrics, delays === null ? [] : [delays], () => whole),
-      exposition("timberline_consumer_", consumerMetrics, consumption, ({ labels }) => ({
-        ...whole,
-        ...labels,
-      })),
+      exposition("timberline_consumer_", consumerMetrics, consumption.flat(), ({ labels }) => labels),
       exposition("timberline_tenant_", tenantMetrics, held, ({ prefix }) => ({ ...whole, tenant: prefix })),
     ];
     return c.text(nodes + others.join(""), 200, { "Content-Type": expositionType });
@@ -100,13 +98,9 @@ function nodesText(cluster: Cluster, seen: Survey): string {
 }
 
 /** A problem does not end the request: the metrics of the nodes say more about what is wrong. */
-async function orNothing<T>(asked: Promise<readonly T[]>): Promise<readonly T[]> {
-  try {
-    return await asked;
-  } catch (error) {
-    if (error instanceof Problem) return [];
-    throw error;
-  }
+function nothing(error: unknown): never[] {
+  if (error instanceof Problem) return [];
+  throw error;
 }
 
 const subscriptionMetrics = [
@@ -133,7 +127,7 @@ const here = notOlderThan(0);
 const consumersMax = 200;
 
 interface Consumption {
-  readonly labels: { readonly log: string; readonly consumer: string };
+  readonly labels: { readonly cluster: string; readonly log: string; readonly consumer: string };
   readonly position: number;
   readonly lag: number;
 }
@@ -143,11 +137,7 @@ const consumerMetrics: readonly Metric<Consumption>[] = [
   gauge("lag_records", "Records of the log that the consumer has not processed.", ({ lag }) => lag),
 ];
 
-async function consumersOf(at: Visit, logs: readonly string[]): Promise<readonly Consumption[]> {
-  return (await Promise.all(logs.map((log) => consumersOfLog(at, log)))).flat();
-}
-
-async function consumersOfLog(at: Visit, log: string): Promise<readonly Consumption[]> {
+async function consumersOf(at: Visit, log: string): Promise<readonly Consumption[]> {
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
   const { result } = await ask(at, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
@@ -157,7 +147,11 @@ async function consumersOfLog(at: Visit, log: string): Promise<readonly Consumpt
   return result.documents.map((document) => {
     const { position } = consumerIn(document);
     const consumer = document.key.slice(CONSUMER_PREFIX.length);
-    return { labels: { log, consumer }, position, lag: Math.max(0, tail - position) };
+    return {
+      labels: { cluster: at.cluster.name, log, consumer },
+      position,
+      lag: Math.max(0, tail - position),
+    };
   });
 }
 

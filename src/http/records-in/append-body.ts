@@ -32,7 +32,7 @@ export const batchInput = z
       .array(recordInput)
       .min(1)
       .max(BATCH_RECORDS_MAX)
-      .openapi({ description: "They are appended in this order, all or none." }),
+      .describe("They are appended in this order, all or none."),
   })
   .openapi("BatchInput", {
     example: { records: [{ json: { id: 1 } }, { data: "a text", headers: { source: "shop" } }] },
@@ -82,16 +82,12 @@ function filled(body: Uint8Array): Uint8Array {
 
 function jsonBatch(text: string): readonly LogRecord[] {
   const value = parseJson(text);
-  if (!hasRecords(value)) throw noEnvelope(text);
+  if (typeof value !== "object" || value === null || !("records" in value)) throw noEnvelope(text);
   // A huge array is refused before its records are checked.
   if (Array.isArray(value.records) && value.records.length > BATCH_RECORDS_MAX) throw tooMany();
   const parsed = batchInput.safeParse(value);
   if (!parsed.success) throw invalidBatch(parsed.error);
   return toBatch(parsed.data.records, batchSources(text));
-}
-
-function hasRecords(value: unknown): value is { readonly records: unknown } {
-  return typeof value === "object" && value !== null && "records" in value;
 }
 
 /** A client that sends a bare value probably wants to append it, so the problem says how. */
@@ -102,11 +98,7 @@ function noEnvelope(text: string): Problem {
 }
 
 function ndjsonBatch(text: string): readonly LogRecord[] {
-  const lines: { readonly number: number; readonly text: string }[] = [];
-  for (const line of filledLines(text)) {
-    if (lines.length === BATCH_RECORDS_MAX) throw tooMany();
-    lines.push(line);
-  }
+  const lines = filledLines(text);
   if (lines.length === 0) throw new Problem("invalid-body", "The body has blank lines only.");
   const records = lines.map(({ number, text: line }, at) => {
     const parsed = recordInput.safeParse(
@@ -118,15 +110,18 @@ function ndjsonBatch(text: string): readonly LogRecord[] {
   return withinLimits(records);
 }
 
-/** The lines that are not blank, with their numbers, from 1. */
-function* filledLines(text: string): Generator<{ readonly number: number; readonly text: string }> {
+/** The lines that are not blank, with their numbers, from 1. Throws `too-large` before it has read too many. */
+function filledLines(text: string): readonly { readonly number: number; readonly text: string }[] {
+  const lines = [];
   for (let start = 0, number = 1; start < text.length; number += 1) {
     const newline = text.indexOf("\n", start);
     const end = newline === -1 ? text.length : newline;
     const line = text.slice(start, end);
-    if (!/^[ \t\r]*$/.test(line)) yield { number, text: line };
+    if (!/^[ \t\r]*$/.test(line)) lines.push({ number, text: line });
+    if (lines.length > BATCH_RECORDS_MAX) throw tooMany();
     start = end + 1;
   }
+  return lines;
 }
 
 function withinLimits(records: readonly LogRecord[]): readonly LogRecord[] {
@@ -151,29 +146,25 @@ function invalidBatch({ issues }: z.ZodError): Problem {
   const condition = moved.find((key) => conditions.includes(key));
   if (condition !== undefined)
     return hinted(problem, `Give "${condition}" in the query: …/records?${condition}=….`);
-  return issues.some((issue) => issue.path.length === 2 && hasWrongShape(issue))
-    ? hinted(problem, recordForms)
-    : problem;
+  return hasWrongShape(issues, 2) ? hinted(problem, recordForms) : problem;
 }
 
 /** The problem for a line of NDJSON. `record` is its position in the batch. */
 function invalidLine({ issues }: z.ZodError, line: number, record: number): Problem {
-  const { options } = invalidBody(
-    issues.map(({ path, message }) => ({ path: [record, ...path], message })),
-    record,
-  );
+  const placed = issues.map(({ path, message }) => ({ path: [record, ...path], message }));
+  const { options } = invalidBody(placed, record);
   const faults = issues.map(({ path, message }) =>
     path.length === 0 ? message : `"${path.join(".")}" ${message}`,
   );
   const detail = `Line ${line}, record ${record}: ${faults.join("; ")}.`;
   const problem = new Problem("invalid-body", detail, { members: { ...options.members, line } });
-  return issues.some((issue) => issue.path.length === 0 && hasWrongShape(issue))
-    ? hinted(problem, recordForms)
-    : problem;
+  return hasWrongShape(issues, 0) ? hinted(problem, recordForms) : problem;
 }
 
-function hasWrongShape({ code }: Issue): boolean {
-  return code === "unrecognized_keys" || code === "invalid_type";
+/** Whether a record is not an object, or has unknown members. `depth` is the length of a record's path. */
+function hasWrongShape(issues: readonly Issue[], depth: number): boolean {
+  const codes = issues.filter(({ path }) => path.length === depth).map(({ code }) => code);
+  return codes.includes("unrecognized_keys") || codes.includes("invalid_type");
 }
 
 function unknownKeys(issue: Issue): readonly string[] {
@@ -233,20 +224,16 @@ function cutOff(record: number, size: number, left: number): Problem {
 /** Throws `too-large` unless records of these sizes, in bytes, may be one batch. */
 function assertSizes(sizes: readonly number[]): void {
   let sum = 0;
-  for (const [at, bytes] of sizes.entries()) {
-    if (bytes > RECORD_BYTES_MAX) throw recordTooLarge(at, bytes);
+  for (const [record, bytes] of sizes.entries()) {
+    if (bytes > RECORD_BYTES_MAX) throw tooLarge(`Record ${record}`, bytes, RECORD_BYTES_MAX, { record });
     sum += bytes;
   }
-  if (sum <= BATCH_BYTES_MAX) return;
-  const detail = `The batch has ${sum} bytes; it may have ${BATCH_BYTES_MAX}.`;
-  throw new Problem("too-large", detail, { members: { bytes: sum, bytes_max: BATCH_BYTES_MAX } });
+  if (sum > BATCH_BYTES_MAX) throw tooLarge("The batch", sum, BATCH_BYTES_MAX);
 }
 
-function recordTooLarge(at: number, bytes: number): Problem {
-  const detail = `Record ${at} has ${bytes} bytes; it may have ${RECORD_BYTES_MAX}.`;
-  return new Problem("too-large", detail, {
-    members: { record: at, bytes, bytes_max: RECORD_BYTES_MAX },
-  });
+function tooLarge(what: string, bytes: number, bytes_max: number, members = {}): Problem {
+  const detail = `${what} has ${bytes} bytes; it may have ${bytes_max}.`;
+  return new Problem("too-large", detail, { members: { ...members, bytes, bytes_max } });
 }
 
 function tooMany(): Problem {

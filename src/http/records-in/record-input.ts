@@ -33,12 +33,13 @@ export const recordInput = z
       .string()
       .refine((text) => text.isWellFormed(), "must be well-formed Unicode")
       .optional()
-      .openapi({ description: "A text." }),
-    json: z.unknown().optional().openapi({
-      description: "Any JSON value. It is stored and returned as the text that was sent.",
-    }),
+      .describe("A text."),
+    json: z
+      .unknown()
+      .optional()
+      .describe("Any JSON value. It is stored and returned as the text that was sent."),
     base64: z.string().optional().openapi({ description: "Bytes (RFC 4648 §4, padded).", format: "byte" }),
-    headers: headers.optional().openapi({ description: "Texts by name, which come back with the record." }),
+    headers: headers.optional().describe("Texts by name, which come back with the record."),
   })
   .openapi("RecordInput", {
     example: { json: { id: 1 } },
@@ -51,12 +52,11 @@ export type RecordInput = z.infer<typeof recordInput>;
 export function toRecord(input: RecordInput, source: Source, at: number): LogRecord {
   const { data, base64 } = input;
   const forms = Number(data !== undefined) + Number(source !== null) + Number(base64 !== undefined);
-  if (forms > 1) throw notOneForm(at);
+  if (forms !== 1) throw invalidRecord(at, "needs exactly one of data, json and base64");
   const headers = input.headers === undefined ? [] : Object.entries(input.headers);
   if (source !== null) return { format: "json", headers, value: source };
   if (data !== undefined) return { format: "text", headers, value: utf8.encode(data) };
-  if (base64 !== undefined) return { format: "binary", headers, value: bytesOf(base64, at) };
-  throw notOneForm(at);
+  return { format: "binary", headers, value: bytesOf(base64 ?? "", at) };
 }
 
 /** A record of bytes, as a text if they are UTF-8. */
@@ -94,10 +94,6 @@ export function batchSources(text: string): readonly Source[] {
   // The schema has checked the last value of each name. So the scanner can only fail here if a name occurs twice.
   if (end === none) throw new Problem("invalid-body", 'The body has "records", or another name, twice.');
   return sources;
-}
-
-function notOneForm(at: number): Problem {
-  return invalidRecord(at, "needs exactly one of data, json and base64");
 }
 
 /** A problem for a record that does not have the documented shape. */

@@ -53,8 +53,33 @@ function rawRecord(request: Request, page: Page, headers: HeaderValues): Respons
   return new Response(paidBody(request, record.value.slice()), { headers: { ...headers, ...place } });
 }
 
-interface AskedMany extends AskedPage {
-  readonly format: ManyFormat;
+/**
+ * A long read in one response: `first`, and the pages that `follow` gives for a sequence number. `follow` is called only
+ * after the reader has taken the previous page, so that a slow reader costs no memory. If a page can't be read, the response
+ * breaks off. Throws as `paidPages`.
+ */
+export async function longResponse(
+  request: Request,
+  asked: AskedPage & { readonly format: ManyFormat },
+  { page: first, index }: { readonly page: Page; readonly index: number },
+  follow: (seq: number) => Promise<Page>,
+): Promise<Response> {
+  const whole = wholePage(asked, first);
+  const { before, between, after } = envelope(asked.format, whole);
+  async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
+    yield pageBytes(first, asked.format, before);
+    let { next } = first;
+    while (next < whole.next) {
+      const page = await follow(next);
+      if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
+      if (page.tail < whole.next) throw new Error("a forced recovery lost records while they were read");
+      yield pageBytes(page, asked.format, between);
+      next = page.next;
+    }
+    if (after !== "") yield new TextEncoder().encode(after);
+  }
+  const body = await paidPages(request, streamOf(chunks(), payers.has(request) ? 0 : 1), "break off");
+  return new Response(body, { headers: headersOf(asked, whole, index) });
 }
 
 /** A page that spans all records of a long read. Its `batches` are only those of `first`. */
@@ -62,42 +87,6 @@ export function wholePage({ limit, until }: AskedPage, first: Page): Page {
   const end = Math.min(until ?? first.tail, first.tail);
   const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
   return { ...first, next, complete: next >= end };
-}
-
-/**
- * The records of `whole`, in one response. `follow` gives the page that begins at a sequence number. `follow` is called only
- * after the reader has taken the previous page, so that a slow reader costs no memory. If a page can't be read, the response
- * breaks off. Throws as `paidPages`.
- */
-export async function longResponse(
-  request: Request,
-  asked: AskedMany,
-  { whole, first }: { readonly whole: Page; readonly first: Page },
-  index: number,
-  follow: (seq: number) => Promise<Page>,
-): Promise<Response> {
-  const pages = streamOf(chunksOf(asked.format, whole, first, follow), payers.has(request) ? 0 : 1);
-  const body = await paidPages(request, pages, "break off");
-  return new Response(body, { headers: headersOf(asked, whole, index) });
-}
-
-async function* chunksOf(
-  format: ManyFormat,
-  whole: Page,
-  first: Page,
-  follow: (seq: number) => Promise<Page>,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const { before, between, after } = envelope(format, whole);
-  yield pageBytes(first, format, before);
-  let { next } = first;
-  while (next < whole.next) {
-    const page = await follow(next);
-    if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
-    if (page.tail < whole.next) throw new Error("a forced recovery lost records while they were read");
-    yield pageBytes(page, format, between);
-    next = page.next;
-  }
-  if (after !== "") yield new TextEncoder().encode(after);
 }
 
 /** The parts of a request that decide the records of a page and their form. */

@@ -33,7 +33,7 @@ export const readQuery = z
     from: fromParameter.default({ at: "earliest" }).openapi({ default: "earliest" }),
     until: naturalParameter()
       .optional()
-      .openapi({ description: "Where a page ends: it has no record at or after this sequence number." }),
+      .describe("Where a page ends: it has no record at or after this sequence number."),
     limit: naturalParameter(1)
       .optional()
       .openapi({
@@ -64,13 +64,11 @@ export const readQuery = z
   });
 
 export const readHeaders = z.object({
-  "last-event-id": z.string().optional().openapi({
-    description: "The id of the last event that arrived. The events continue after it.",
-  }),
-  "if-none-match": z
+  "last-event-id": z
     .string()
     .optional()
-    .openapi({ description: "The `ETag` of a cached page: 304 if it is still valid." }),
+    .describe("The id of the last event that arrived. The events continue after it."),
+  "if-none-match": z.string().optional().describe("The `ETag` of a cached page: 304 if it is still valid."),
 });
 
 export type ReadQuery = z.infer<typeof readQuery>;

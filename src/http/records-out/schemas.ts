@@ -9,18 +9,16 @@ export const appendedExample = {
 /** Where the records of an append are. */
 export const appendOutput = z
   .object({
-    start: z.int().min(0).openapi({ description: "The first record's sequence number." }),
-    end: z.int().min(0).openapi({ description: "The sequence number after the last record." }),
-    tail: z.int().min(0).openapi({ description: "The next sequence number right after this append." }),
-    index: z.int().min(1).openapi({ description: "A read with this `min_index` sees the records." }),
-    term: z.int().min(1).openapi({ description: "The term of the leader." }),
-    timestamp: z.int().openapi({ description: "The time of the records, ms since the epoch." }),
-    duplicate: z.boolean().openapi({ description: "The batch was there already: these are its positions." }),
-    closed: z.boolean().openapi({ description: "The log is closed now." }),
+    start: z.int().min(0).describe("The first record's sequence number."),
+    end: z.int().min(0).describe("The sequence number after the last record."),
+    tail: z.int().min(0).describe("The next sequence number right after this append."),
+    index: z.int().min(1).describe("A read with this `min_index` sees the records."),
+    term: z.int().min(1).describe("The term of the leader."),
+    timestamp: z.int().describe("The time of the records, ms since the epoch."),
+    duplicate: z.boolean().describe("The batch was there already: these are its positions."),
+    closed: z.boolean().describe("The log is closed now."),
   })
-  .openapi("Appended", {
-    example: appendedExample,
-  });
+  .openapi("Appended", { example: appendedExample });
 
 export function appendedJson(appended: Appended): z.infer<typeof appendOutput> {
   const { start, end, tail, index, term, timestamp, duplicate, closed } = appended;
@@ -30,14 +28,12 @@ export function appendedJson(appended: Appended): z.infer<typeof appendOutput> {
 /** A record in JSON, in the form in which it was sent. */
 export const recordOutput = z
   .object({
-    seq: z.int().min(0).openapi({ description: "Its sequence number." }),
-    timestamp: z
-      .int()
-      .openapi({ description: "The leader's clock, ms since the epoch; never decreasing within a log." }),
-    headers: z.record(z.string(), z.string()).openapi({ description: "Its headers, as they were sent." }),
-    data: z.string().optional().openapi({ description: "A text." }),
-    json: z.unknown().optional().openapi({ description: "Any JSON value, as the text that was sent." }),
-    base64: z.string().optional().openapi({ description: "Bytes." }),
+    seq: z.int().min(0).describe("Its sequence number."),
+    timestamp: z.int().describe("The leader's clock, ms since the epoch; never decreasing within a log."),
+    headers: z.record(z.string(), z.string()).describe("Its headers, as they were sent."),
+    data: z.string().optional().describe("A text."),
+    json: z.unknown().optional().describe("Any JSON value, as the text that was sent."),
+    base64: z.string().optional().describe("Bytes."),
   })
   .openapi("Record", {
     example: { seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } },
