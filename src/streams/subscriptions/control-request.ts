@@ -16,14 +16,8 @@ import { REQUEST_TIMEOUT_MS, type Route, serveRoute } from "../request.ts";
 import { targetsOf } from "./configuration.ts";
 import { subscriptionParams } from "./input.ts";
 import type { CallerKeys } from "./keyring.ts";
-import {
-  isChange,
-  type Operation,
-  type OperationReply,
-  type PaidOperation,
-  refusalReply,
-} from "./operation.ts";
-import { type RefusalCode, refusal } from "./refusal.ts";
+import { isChange, type Operation, type PaidOperation, refusalReply, responseOf } from "./operation.ts";
+import { Refusal } from "./refusal.ts";
 import type { Subscription } from "./state.ts";
 import { backingOf, Store } from "./store.ts";
 
@@ -33,30 +27,13 @@ const operationTimeoutMs = 30_000;
 /** A body has room for an acknowledgement of each stream that a subscription may have. */
 const bodyBytesMax = 2_097_152;
 
-/** A request that ends in a refusal of the protocol's own form. */
-export class SubscriptionRefused extends Error {
-  readonly reply: OperationReply;
-  constructor(code: RefusalCode, message: string) {
-    super(message);
-    this.name = "SubscriptionRefused";
-    this.reply = refusalReply(refusal(code, message));
-  }
-}
-
 /** Serves a route whose refusals have the protocol's own form. */
 export function serveControl(
   routes: Routes,
   route: Route,
   handler: (c: Context<AppEnv>) => Promise<Response>,
 ): void {
-  serveRoute(routes, route, async (c) => {
-    try {
-      return await handler(c);
-    } catch (error) {
-      if (!(error instanceof SubscriptionRefused)) throw error;
-      return Response.json(error.reply.body, { status: error.reply.status });
-    }
-  });
+  serveRoute(routes, route, (c) => handler(c).catch((error: unknown) => responseOf(refusalReply(error))));
 }
 
 /** The subscription in a path. Throws `INVALID_REQUEST`. */
@@ -127,7 +104,7 @@ export function parsed<T extends z.ZodType>(schema: T, value: unknown, where: st
   if (success) return data;
   const [issue] = error.issues;
   const at = [where, ...(issue?.path ?? [])].join(".");
-  throw new SubscriptionRefused("INVALID_REQUEST", `${at}: ${issue?.message ?? "is not valid"}`);
+  throw new Refusal("INVALID_REQUEST", `${at}: ${issue?.message ?? "is not valid"}`);
 }
 
 /**

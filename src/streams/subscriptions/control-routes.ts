@@ -16,7 +16,6 @@ import {
   operate,
   parsed,
   readableSubscriptions,
-  SubscriptionRefused,
   serveControl,
   storeOf,
   streamRootOf,
@@ -24,8 +23,8 @@ import {
 } from "./control-request.ts";
 import { refusals, shared } from "./docs.ts";
 import { linkedPath, streamsInput, subscriptionParams } from "./input.ts";
-import { notFound } from "./operation.ts";
 import { subscriptionOutput, subscriptionsOutput } from "./output.ts";
+import { notFound, Refusal } from "./refusal.ts";
 import { listedOf, subscriptionOf } from "./view.ts";
 import { webhookUrlFault } from "./webhook.ts";
 
@@ -67,7 +66,7 @@ async function put(c: Context<AppEnv>, api: Api): Promise<Response> {
   ]);
   const { webhookUrl } = configuration;
   const fault = webhookUrl === null ? null : webhookUrlFault(webhookUrl, isLocal(c.env));
-  if (fault !== null) throw new SubscriptionRefused("WEBHOOK_URL_REJECTED", `webhook.url ${fault}`);
+  if (fault !== null) throw new Refusal("WEBHOOK_URL_REJECTED", `webhook.url ${fault}`);
   const { prefix, limits } = grant;
   const streamRoot = streamRootOf(c);
   const response = await operate(c, api, {
@@ -95,10 +94,7 @@ async function list(c: Context<AppEnv>, api: Api): Promise<Response> {
 async function get(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise<Response> {
   const id = await authorizeSubscription(c, api, "read");
   const stored = await storeOf(c, api).get(id);
-  if (stored === null) {
-    const { code, message } = notFound(id);
-    throw new SubscriptionRefused(code, message);
-  }
+  if (stored === null) throw notFound(id);
   const isWebhook = stored.subscription.configuration.type === "webhook";
   const [key] = isWebhook ? (await known.of(c, 0)).published : [];
   return c.json(subscriptionOf(stored.subscription, key?.kid ?? null), 200, {

@@ -7,14 +7,12 @@ import type { Keyring } from "./keyring.ts";
 import { type ChangedLogs, type KnownSubscription, mergedNews } from "./known.ts";
 import type { wakeEventOutput } from "./output.ts";
 import type { Registry, RegistryParts } from "./registry.ts";
-import { type Subscription, wakeRef } from "./state.ts";
+import { newWakeId, type Subscription } from "./state.ts";
 import type { Backing } from "./store.ts";
 import type { StreamLookup } from "./stream-lookup.ts";
 import { mintToken } from "./tokens.ts";
 import { delivered, failed, finished, isHeldBack, isToDeliver, looked } from "./wake-transitions.ts";
 import { callWebhook, type DeliveryResult } from "./webhook.ts";
-import { newWakeId } from "./worker-operations.ts";
-import { accepted } from "./worker-transitions.ts";
 
 /** The time limit of a delivery, ms. A delivery that is not over by then was lost with its object. */
 const deliveryMsMax = 45_000;
@@ -96,9 +94,9 @@ export class Deliveries {
         // A wake may have expired just now, or another step was faster. Then there is more to check.
         news = mergedNews(news, known.takeNews());
         isLooked.now = subscription.wake === null && !isHeldBack(subscription, now);
-        if (!isLooked.now || !(await this.#mayHaveWork(subscription, news))) return accepted(subscription);
+        if (!isLooked.now || !(await this.#mayHaveWork(subscription, news))) return subscription;
         const look = await this.#parts.streams.look(subscription, news);
-        return accepted(looked(subscription, look, newWakeId(), now));
+        return looked(subscription, look, newWakeId(), now);
       });
       if (isLooked.now) news = new Set();
     } finally {
@@ -124,19 +122,14 @@ export class Deliveries {
     const until = now + deliveryMsMax;
     known.deliveringUntil = until;
     known.queuedWakeId = null;
-    const over = (): void => {
-      if (known.deliveringUntil === until) known.deliveringUntil = null;
-    };
-    void this.#attempt(subscription, boundsOf(known)).then(
-      () => {
-        over();
-        this.#registry.arm(known);
-      },
-      (error: unknown) => {
-        over();
-        this.#postpone(known, error);
-      },
-    );
+    void this.#attempt(subscription, boundsOf(known))
+      .finally(() => {
+        if (known.deliveringUntil === until) known.deliveringUntil = null;
+      })
+      .then(
+        () => this.#registry.arm(known),
+        (error: unknown) => this.#postpone(known, error),
+      );
   }
 
   /** Whether a call to the webhook would exceed one of its bounds. If so, queues the subscription until another call ends. */
@@ -174,17 +167,17 @@ export class Deliveries {
   }
 
   async #attempt(subscription: Subscription, bounds: readonly Bound[]): Promise<void> {
-    const ref = wakeRef(subscription);
-    if (ref === null) return;
+    if (subscription.wake === null) return;
+    const ref = { generation: subscription.generation, wakeId: subscription.wake.id };
     this.#countCall(bounds, 1);
     const result = await this.#send(subscription).finally(() => {
       this.#countCall(bounds, -1);
       this.callNext();
     });
     await this.#registry.change(subscription.id, (current, now, random) => {
-      if (result === "taken") return accepted(delivered(current, ref));
-      if (result === "done") return accepted(finished(current, ref));
-      return accepted(failed(current, ref, now, random));
+      if (result === "taken") return delivered(current, ref);
+      if (result === "done") return finished(current, ref);
+      return failed(current, ref, now, random);
     });
   }
 

@@ -1,9 +1,9 @@
 import type * as z from "../../http/zod.ts";
 import type { Limits } from "../../log/documents.ts";
 import type { refusalOutput } from "./output.ts";
-import { refusalStatus, type SubscriptionRefusal } from "./refusal.ts";
-import type { Ack, Subscription, SubscriptionConfiguration, WakeRef } from "./state.ts";
-import type { Progress, Transition } from "./worker-transitions.ts";
+import { Refusal, refusalStatus } from "./refusal.ts";
+import type { Ack, SubscriptionConfiguration, WakeRef } from "./state.ts";
+import type { Progress } from "./worker-transitions.ts";
 
 /** A request to the subscriptions of a cluster, after validation and authorization. */
 export type Operation =
@@ -11,7 +11,7 @@ export type Operation =
   | { readonly kind: "claim"; readonly id: string; readonly worker: string }
   | { readonly kind: "revoke-keys" }
   | AckOperation
-  | ReleaseOperation;
+  | (WakeRequest & { readonly kind: "release" });
 
 /** An operation as the deliverer gets it. */
 export type PaidOperation = Operation & {
@@ -53,19 +53,13 @@ export interface Creation {
 }
 
 /** A request of a webhook by its callback, or of a worker that has claimed (Durable Streams §7). */
-export interface AckOperation extends Progress {
-  readonly kind: "callback" | "ack";
+export interface WakeRequest {
   readonly id: string;
   readonly token: string;
   readonly ref: WakeRef;
 }
 
-export interface ReleaseOperation {
-  readonly kind: "release";
-  readonly id: string;
-  readonly token: string;
-  readonly ref: WakeRef;
-}
+export type AckOperation = WakeRequest & Progress & { readonly kind: "callback" | "ack" };
 
 /** The answer: a status, and a JSON body unless it is null. */
 export interface OperationReply {
@@ -73,24 +67,14 @@ export interface OperationReply {
   readonly body: unknown;
 }
 
-export const noContent: OperationReply = { status: 204, body: null };
-
-/** A refusal in the protocol's form (§7.1, §7.2). */
-export function refusalReply({ code, message, members }: SubscriptionRefusal): OperationReply {
+/** The answer to a `Refusal`, in the protocol's form (§7.1, §7.2). Throws any other error again. */
+export function refusalReply(error: unknown): OperationReply {
+  if (!(error instanceof Refusal)) throw error;
+  const { code, message, members } = error;
   const body: z.infer<typeof refusalOutput> = { error: { code, message, ...members } };
   return { status: refusalStatus[code], body };
 }
 
-/** The answer to a step; `transition` is null if there is no such subscription. */
-export function replyOf(
-  id: string,
-  transition: Transition | null,
-  accept: (subscription: Subscription) => OperationReply = () => noContent,
-): OperationReply {
-  if (transition === null) return refusalReply(notFound(id));
-  return transition.refusal === null ? accept(transition.subscription) : refusalReply(transition.refusal);
-}
-
-export function notFound(id: string): SubscriptionRefusal {
-  return { code: "SUBSCRIPTION_NOT_FOUND", message: `There is no subscription ${id}.` };
+export function responseOf({ status, body }: OperationReply): Response {
+  return body === null ? new Response(null, { status }) : Response.json(body, { status });
 }

@@ -14,23 +14,25 @@ export const refusalStatus = {
 
 export type RefusalCode = keyof typeof refusalStatus;
 
-export interface SubscriptionRefusal {
+/** A request that ends in a refusal of the protocol's own form (§7.1, §7.2). */
+export class Refusal extends Error {
   readonly code: RefusalCode;
-  readonly message: string;
   /** With `ALREADY_CLAIMED`: the holder of the lease (null: it has no name), and its wake. */
-  readonly members?: { readonly current_holder: string | null; readonly generation: number };
-}
+  readonly members: { readonly current_holder?: string | null; readonly generation?: number };
 
-export function refusal(
-  code: RefusalCode,
-  message: string,
-  members?: SubscriptionRefusal["members"],
-): SubscriptionRefusal {
-  return members === undefined ? { code, message } : { code, message, members };
+  constructor(code: RefusalCode, message: string, members: Refusal["members"] = {}) {
+    super(message);
+    this.code = code;
+    this.members = members;
+  }
 }
 
 /** The refusal of a request about a wake that is over (§7.3). */
-export const fenced = refusal("FENCED", "This wake is not the one in flight any more.");
+export const fenced = (): Refusal => new Refusal("FENCED", "This wake is not the one in flight any more.");
+
+export function notFound(id: string): Refusal {
+  return new Refusal("SUBSCRIPTION_NOT_FOUND", `There is no subscription ${id}.`);
+}
 
 /** Problems for which the protocol has a name. */
 const invalid: readonly string[] = ["invalid-request", "invalid-body"];

@@ -6,10 +6,9 @@ import { type Checked, KnownSubscription } from "./known.ts";
 import type { Subscription } from "./state.ts";
 import type { Store, Stored } from "./store.ts";
 import { afterQueue, expired, isStopped } from "./wake-transitions.ts";
-import type { Transition } from "./worker-transitions.ts";
 
 /** How often a change is tried again if another writer was faster. */
-export const attemptsMax = 10;
+const attemptsMax = 10;
 
 /** The delay of the alarm that checks whether this object was lost during a write, ms. It is longer than a write may take. */
 const safetyMs = 60_000;
@@ -40,12 +39,15 @@ export interface RegistryParts {
  */
 export type Note = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
 
-/** A step of a subscription, computed from its current state. It may be computed several times, and is written once. */
+/**
+ * A step of a subscription, computed from its current state. It may be computed several times, and is written once. If it
+ * throws, nothing is written.
+ */
 export type Step = (
   subscription: Subscription,
   now: number,
   random: number,
-) => Transition | Promise<Transition>;
+) => Subscription | Promise<Subscription>;
 
 /**
  * The replicated subscriptions of one cluster. One object writes them, and so has them in memory. Each write expects
@@ -119,33 +121,27 @@ export class Registry {
   }
 
   /** Runs a step, after ending the wake if its lease has expired. Null if there is no such subscription. */
-  async change(id: string, step: Step): Promise<Transition | null> {
+  async change(id: string, step: Step): Promise<Subscription | null> {
     const known = this.find(id);
-    return known === null ? null : this.#turns.run(known, () => this.#change(id, step));
+    return known && this.#turns.run(known, () => untilWritten(() => this.#change(id, step)));
   }
 
   isTurnTaken(known: KnownSubscription): boolean {
     return this.#turns.isTaken(known);
   }
 
-  async #change(id: string, step: Step): Promise<Transition | null> {
-    for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
-      const known = this.find(id);
-      if (known === null) return null;
-      const { subscription: before, version } = known.stored;
-      const now = this.#around.now();
-      const random = this.#around.random();
-      const current = expired(afterQueue(before, known.queuedWakeId, now), now, random);
-      if (current.wake === null && before.wake !== null) known.addNews("all");
-      const transition = await step(current, now, random);
-      const { subscription, refusal } = transition;
-      // Work that a wake has left undone is checked again after the pause.
-      if (current.wake !== null && subscription.wake === null && subscription.retry !== null)
-        known.addNews("all");
-      const isNothing = subscription === before || (refusal !== null && subscription === current);
-      if (isNothing || (await this.#write(known, subscription, version))) return transition;
-    }
-    throw busy();
+  async #change(id: string, step: Step): Promise<Subscription | null | "conflict"> {
+    const known = this.find(id);
+    if (known === null) return null;
+    const { subscription: before, version } = known.stored;
+    const now = this.#around.now();
+    const random = this.#around.random();
+    const current = expired(afterQueue(before, known.queuedWakeId, now), now, random);
+    if (current.wake === null && before.wake !== null) known.addNews("all");
+    const after = await step(current, now, random);
+    // Work that a wake has left undone is checked again after the pause.
+    if (current.wake !== null && after.wake === null && after.retry !== null) known.addNews("all");
+    return after === before || (await this.#write(known, after, version)) ? after : "conflict";
   }
 
   /** Creates a subscription. False if there is one with this id already. */
@@ -161,16 +157,16 @@ export class Registry {
   }
 
   /** Ends a subscription, and all its tokens. */
-  async remove(id: string): Promise<void> {
-    for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
+  remove(id: string): Promise<null> {
+    return untilWritten(async () => {
       const known = this.find(id);
-      if (known === null) return;
+      if (known === null) return null;
       const { version } = known.stored;
       if ((await this.#guarded(() => this.#store.delete(id, version))) !== null) this.#forget(known);
       else await this.#reload(id);
       this.#note();
-    }
-    throw busy();
+      return this.find(id) && "conflict";
+    });
   }
 
   /** Sets the alarm that checks on a write under way. It must be set again whenever an alarm has rung. */
@@ -188,9 +184,16 @@ export class Registry {
   }
 
   async #write(known: KnownSubscription, subscription: Subscription, version: number): Promise<boolean> {
+    const { id } = subscription;
     const written = await this.#put(subscription, version);
-    if (written === null) await this.#reload(subscription.id);
-    else this.#written(known, { subscription, version: written });
+    if (written === null) await this.#reload(id);
+    else {
+      if (subscription.lacksRoom && !known.stored.subscription.lacksRoom)
+        console.warn(
+          `the subscription ${id} matches more streams than it may have: some of them cause no wakes`,
+        );
+      known.learn({ subscription, version: written });
+    }
     this.arm(known);
     this.#note();
     return written !== null;
@@ -200,15 +203,6 @@ export class Registry {
     this.#unwritten.add(subscription);
     const written = this.#guarded(() => this.#store.put(subscription, version));
     return written.finally(() => this.#unwritten.delete(subscription));
-  }
-
-  #written(known: KnownSubscription, stored: Stored): void {
-    const { id, lacksRoom } = stored.subscription;
-    if (lacksRoom && !known.stored.subscription.lacksRoom)
-      console.warn(
-        `the subscription ${id} matches more streams than it may have: some of them cause no wakes`,
-      );
-    known.learn(stored);
   }
 
   /**
@@ -221,8 +215,11 @@ export class Registry {
     try {
       return await write();
     } catch (error) {
-      // The write may have happened, or may still happen, so the state in memory may be old.
-      if (error instanceof Problem && error.kind === "outcome-unknown") this.#unload();
+      // The write may have happened, or may still happen, so everything is read again: at the latest when the alarm rings.
+      if (error instanceof Problem && error.kind === "outcome-unknown") {
+        this.#loading = null;
+        this.#isLoaded = false;
+      }
       throw error;
     } finally {
       this.#writing -= 1;
@@ -254,12 +251,6 @@ export class Registry {
     for (const { tenant } of this.#known.values()) counts.set(tenant, (counts.get(tenant) ?? 0) + 1);
     const owners = JSON.stringify([...counts].sort());
     if (owners !== this.owners) this.#around.note("owners", owners);
-  }
-
-  /** Makes the registry read everything again, at the latest when the alarm of `guard` rings. */
-  #unload(): void {
-    this.#loading = null;
-    this.#isLoaded = false;
   }
 
   async #reload(id: string): Promise<void> {
@@ -351,7 +342,11 @@ function waitsSince({ wake }: Subscription): number | null {
   return wake?.isDelivered && wake.lease === null ? wake.at : null;
 }
 
-/** The problem if other writers were faster at each attempt. Nothing was written. */
-export function busy(): Problem {
-  return new Problem("too-many-requests", "Too many changes of the subscription at once.");
+/** Repeats an attempt while another writer is faster. Throws `too-many-requests` if that goes on: then nothing was written. */
+export async function untilWritten<T>(attempt: () => Promise<T | "conflict">): Promise<T> {
+  for (let attempts = 0; attempts < attemptsMax; attempts += 1) {
+    const result = await attempt();
+    if (result !== "conflict") return result;
+  }
+  throw new Problem("too-many-requests", "Too many changes of the subscription at once.");
 }

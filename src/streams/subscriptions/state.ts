@@ -97,10 +97,8 @@ export interface WakeRef {
   readonly wakeId: string;
 }
 
-/** A reference to the wake in flight; null if there is none. */
-export function wakeRef({ generation, wake }: Subscription): WakeRef | null {
-  return wake === null ? null : { generation, wakeId: wake.id };
-}
+/** A wake's id is never repeated, and can't be guessed. */
+export const newWakeId = (): string => `w_${crypto.randomUUID()}`;
 
 /**
  * Encodes a subscription as a map, so that a later version can add fields. A random id follows, because `Documents.put` needs

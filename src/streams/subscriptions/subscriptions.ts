@@ -2,25 +2,22 @@ import { Problem, problemResponse } from "../../http/problem.ts";
 import { delivererPaths } from "../../transport/deliverer.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
 import { byTimer } from "../../transport/time.ts";
-import { Control } from "./control-operations.ts";
 import { Deliveries, isOfDeletedCluster } from "./deliveries.ts";
 import { type CallerKeys, Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
 import {
   type Change,
-  type Creation,
   isChange,
-  noContent,
   type Operation,
   type OperationReply,
   type PaidOperation,
   refusalReply,
+  responseOf,
 } from "./operation.ts";
 import { Registry, type RegistryParts, Turns } from "./registry.ts";
+import { Operations } from "./serve-operation.ts";
 import { type Backing, Store } from "./store.ts";
 import { StreamLookup } from "./stream-lookup.ts";
-import { subscriptionOf } from "./view.ts";
-import { Workers } from "./worker-operations.ts";
 
 /**
  * The most subscriptions that one alarm processes, all at the same time. On the free plan an alarm may call 50 webhooks and
@@ -55,8 +52,7 @@ export class Subscriptions {
   readonly #registry: Registry;
   readonly #checked: Checked;
   readonly #changes: Changes;
-  readonly #control: Control;
-  readonly #workers: Workers;
+  readonly #operations: Operations;
   readonly #deliveries: Deliveries;
   readonly #keys: Keyring;
   /** The tenants' shares of wakes. Tenants wait here, because the nodes count this object's requests as the owner's. */
@@ -65,7 +61,7 @@ export class Subscriptions {
    * The tenants' shares of operations. They are separate from the shares of wakes: wakes and acknowledgements need each other, so
    * neither may use up all the time.
    */
-  readonly #operations: Pace;
+  readonly #operationPace: Pace;
   /** How many operations are under way, by tenant and subscription. */
   readonly #underWay = new Map<string, number>();
   /** Streams that changed before the subscriptions were read. */
@@ -78,17 +74,16 @@ export class Subscriptions {
     const now = () => around.now();
     const parts = { share, now, after: byTimer, seesAll: () => false };
     this.#pace = new Pace(parts);
-    this.#operations = new Pace(parts);
+    this.#operationPace = new Pace(parts);
     const streamsBy = (pace: Pace) =>
       new StreamLookup(backing, pace, (subscription) => this.#registry.linksMax(subscription));
-    const streams = streamsBy(this.#operations);
+    const streams = streamsBy(this.#operationPace);
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
     this.#registry = new Registry(new Store(backing), around, this.#pace, this.#checked);
     this.#changes = new Changes(this.#registry, around);
-    this.#control = new Control(this.#registry, streams, backing, now);
-    this.#workers = new Workers(this.#registry, streams, this.#keys);
+    this.#operations = new Operations(this.#registry, { backing, streams, keys: this.#keys, now });
     this.#deliveries = new Deliveries(
       this.#registry,
       { backing, streams: streamsBy(this.#pace), keys: this.#keys, pace: this.#pace },
@@ -103,7 +98,7 @@ export class Subscriptions {
         this.tell(await request.json<readonly string[] | null>());
         return new Response(null, { status: 204 });
       case delivererPaths.operation:
-        return responseOf(this.operate(await request.json<PaidOperation>()));
+        return this.operate(await request.json<PaidOperation>()).then(responseOf, responseOfProblem);
       case delivererPaths.clock:
         return Response.json(this.#around.now());
       case delivererPaths.keys:
@@ -132,11 +127,11 @@ export class Subscriptions {
     await this.#load();
     const known = "id" in operation ? this.#registry.find(operation.id) : null;
     const tenant = operation.payer;
-    const charge = (): void => this.#operations.charge(tenant, stepCostMs(known));
-    if (this.#operations.mustWait(tenant)) await this.#awaitTurn(tenant, charge);
+    const charge = (): void => this.#operationPace.charge(tenant, stepCostMs(known));
+    if (this.#operationPace.mustWait(tenant)) await this.#awaitTurn(tenant, charge);
     else charge();
     const line = JSON.stringify([tenant, "id" in operation ? operation.id : null]);
-    return this.#bounded(line, () => this.#inOrder(operation, tenant));
+    return this.#bounded(line, () => this.#inOrder(operation, tenant)).catch(refusalReply);
   }
 
   /**
@@ -157,10 +152,9 @@ export class Subscriptions {
     }
   }
 
-  async #inOrder(operation: Operation, payer: string): Promise<OperationReply> {
-    if (isChange(operation)) return this.#changes.inTurn(operation, () => this.#operate(operation, payer));
-    await this.#load();
-    return this.#operate(operation, payer);
+  #inOrder(operation: Operation, payer: string): Promise<OperationReply> {
+    const serve = () => this.#operations.serve(operation, payer);
+    return isChange(operation) ? this.#changes.inTurn(operation, serve) : this.#load().then(serve);
   }
 
   /** Waits for the tenant's turn. Rejects with the problem `too-many-requests` after `turnMsMax`, before the caller gives up. */
@@ -170,36 +164,12 @@ export class Subscriptions {
         leave();
         reject(new Problem("too-many-requests", "The subscriptions of this tenant have used their share."));
       });
-      const leave = this.#operations.wait(tenant, () => {
+      const leave = this.#operationPace.wait(tenant, () => {
         stopTimer();
         charge();
         resolve();
       });
     });
-  }
-
-  async #operate(operation: Operation, payer: string): Promise<OperationReply> {
-    switch (operation.kind) {
-      case "put":
-        return this.#put(operation);
-      case "delete":
-        await this.#registry.remove(operation.id);
-        return noContent;
-      case "link":
-        return this.#control.link(operation.id, operation.paths, payer);
-      case "unlink":
-        return this.#control.unlink(operation.id, operation.path);
-      case "claim":
-        return this.#workers.claim(operation, payer);
-      case "callback":
-      case "ack":
-        return this.#workers.ack(operation, payer);
-      case "release":
-        return this.#workers.release(operation, payer);
-      case "revoke-keys":
-        await this.#keys.revoke();
-        return noContent;
-    }
   }
 
   /** Streams have changed (null: any may have). Their subscriptions are checked soon. */
@@ -271,26 +241,11 @@ export class Subscriptions {
     }
     return [[...taken], this.#registry.all().filter((known) => !taken.has(known))];
   }
-
-  async #put(operation: Creation): Promise<OperationReply> {
-    // Creates the secret now. Worker isolates may remember that there is none, and must learn it before the first token.
-    this.#keys.secret();
-    const isWebhook = operation.configuration.type === "webhook";
-    const kid = isWebhook ? (await this.#keys.signing()).kid : null;
-    const result = await this.#control.put(operation);
-    if ("code" in result) return refusalReply(result);
-    return { status: result.isNew ? 201 : 200, body: subscriptionOf(result.subscription, kid) };
-  }
 }
 
-async function responseOf(operation: Promise<OperationReply>): Promise<Response> {
-  try {
-    const { status, body } = await operation;
-    return body === null ? new Response(null, { status }) : Response.json(body, { status });
-  } catch (error) {
-    if (error instanceof Problem) return problemResponse(error);
-    throw error;
-  }
+function responseOfProblem(error: unknown): Response {
+  if (error instanceof Problem) return problemResponse(error);
+  throw error;
 }
 
 /** What one step of a subscription costs this object and the nodes, ms: it asks a node, and writes its state with all links. */

@@ -1,7 +1,8 @@
 import { sign, verify } from "hono/jwt";
 import * as z from "../../http/zod.ts";
-import { fenced, refusal, type SubscriptionRefusal } from "./refusal.ts";
-import { type Subscription, type WakeRef, wakeRef } from "./state.ts";
+import { fenced, Refusal } from "./refusal.ts";
+import type { Subscription, WakeRef } from "./state.ts";
+import { wakeNamed } from "./wake-transitions.ts";
 
 /**
  * The claims of a token, for one wake of one subscription (Durable Streams §12.9). The token has no expiry. It is valid while its
@@ -52,19 +53,16 @@ export async function claimsOf(token: string, secret: string): Promise<Claims | 
   }
 }
 
-/** Why a token is not valid for this wake; null if it is (§7.3). */
-export async function tokenFault(
+/** Throws `Refusal` unless the token is valid for the wake that is asked for, and that wake is in flight (§7.3). */
+export async function assertToken(
   token: string,
   secret: string,
   subscription: Subscription,
   asked: WakeRef,
-): Promise<SubscriptionRefusal | null> {
+): Promise<void> {
   const claimed = await claimsOf(token, secret);
   const isOfThis = claimed?.sub === subscription.id && claimed.incarnation === subscription.incarnation;
-  if (!isOfThis) return refusal("TOKEN_INVALID", "The token is not one for this subscription.");
-  const { generation, wake_id } = claimed;
-  const current = wakeRef(subscription);
-  const isCurrent = generation === current?.generation && wake_id === current.wakeId;
-  const isAsked = generation === asked.generation && wake_id === asked.wakeId;
-  return isCurrent && isAsked ? null : fenced;
+  if (!isOfThis) throw new Refusal("TOKEN_INVALID", "The token is not one for this subscription.");
+  const isAsked = claimed.generation === asked.generation && claimed.wake_id === asked.wakeId;
+  if (!isAsked || wakeNamed(subscription, asked) === null) throw fenced();
 }

@@ -1,6 +1,6 @@
 import { isInForce } from "../../log/documents.ts";
 import { allAcked, type EndsByPath, hasUntold, isPending, type Look, relinked, told } from "./links.ts";
-import { type Link, type Retry, type Subscription, type Wake, type WakeRef, wakeRef } from "./state.ts";
+import type { Link, Retry, Subscription, Wake, WakeRef } from "./state.ts";
 
 /**
  * The subscription as of `now`: a wake ends with its lease (§7.3). If no cursor has moved, that end counts as a failure. So the
@@ -88,14 +88,14 @@ export function dueAt({ wake, retry }: Subscription, hasNews: boolean): number |
 
 /** The webhook accepted the wake, or the wake stream holds it. */
 export function delivered(subscription: Subscription, ref: WakeRef): Subscription {
-  const { wake } = subscription;
-  if (!isInFlight(subscription, ref, wake) || wake.isDelivered) return subscription;
+  const wake = wakeNamed(subscription, ref);
+  if (wake === null || wake.isDelivered) return subscription;
   return { ...subscription, retry: afterDelivery(subscription.retry), wake: { ...wake, isDelivered: true } };
 }
 
 /** The webhook answered that it is done: everything that the wake reported is acknowledged (§7.1). */
 export function finished(subscription: Subscription, ref: WakeRef): Subscription {
-  if (!isInFlight(subscription, ref, subscription.wake)) return subscription;
+  if (wakeNamed(subscription, ref) === null) return subscription;
   return { ...subscription, links: allAcked(subscription.links), retry: null, wake: null };
 }
 
@@ -104,19 +104,18 @@ export function finished(subscription: Subscription, ref: WakeRef): Subscription
  * failures the wake is given up.
  */
 export function failed(subscription: Subscription, ref: WakeRef, now: number, random: number): Subscription {
-  const { wake, configuration } = subscription;
-  if (!isInFlight(subscription, ref, wake) || wake.isDelivered) return subscription;
+  const wake = wakeNamed(subscription, ref);
+  if (wake === null || wake.isDelivered) return subscription;
   const retry = nextRetry(subscription.retry, "delivery", now, random);
   if (isStopped(retry)) return { ...subscription, retry, wake: null };
-  const until = retry.nextAttemptAt + configuration.leaseTtlMs;
+  const until = retry.nextAttemptAt + subscription.configuration.leaseTtlMs;
   const lease = wake.lease === null ? null : { ...wake.lease, until };
   return { ...subscription, retry, wake: { ...wake, lease } };
 }
 
-/** Whether `ref` names the wake in flight. A late result for another wake changes nothing. */
-export function isInFlight(subscription: Subscription, ref: WakeRef, wake: Wake | null): wake is Wake {
-  const current = wakeRef(subscription);
-  return wake !== null && current?.generation === ref.generation && current.wakeId === ref.wakeId;
+/** The wake in flight, if `ref` names it; otherwise null. So a late result for another wake changes nothing. */
+export function wakeNamed({ generation, wake }: Subscription, ref: WakeRef): Wake | null {
+  return generation === ref.generation && wake?.id === ref.wakeId ? wake : null;
 }
 
 const delayMsMin = 1_000;

@@ -11,13 +11,13 @@ import {
   jsonBody,
   type KnownKeys,
   operate,
-  SubscriptionRefused,
   serveControl,
   subscriptionInPath,
 } from "./control-request.ts";
 import { refusals, shared } from "./docs.ts";
 import { ackInput, claimInput, subscriptionParams, wakeInput } from "./input.ts";
 import { ackOutput, claimOutput } from "./output.ts";
+import { Refusal } from "./refusal.ts";
 import { claimsOf, payerOf } from "./tokens.ts";
 
 /** The routes of workers (Durable Streams §7). All but the claim need the token of the wake. */
@@ -70,8 +70,8 @@ async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise
   return { id: claims.sub, token, payer };
 }
 
-const invalid = (): SubscriptionRefused =>
-  new SubscriptionRefused("TOKEN_INVALID", "The request carries no token of this subscription.");
+const invalid = (): Refusal =>
+  new Refusal("TOKEN_INVALID", "The request carries no token of this subscription.");
 
 const path = "/stream/__ds/subscriptions/{id}";
 const byToken = { ...shared, security: [{ wake: [] }], params: subscriptionParams };

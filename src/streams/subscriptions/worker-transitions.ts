@@ -1,14 +1,8 @@
 import { parseOffset } from "../headers.ts";
 import { allAcked, type EndsByPath, isOfEarlierLife, type Look, relinked, told } from "./links.ts";
-import { fenced, refusal, type SubscriptionRefusal } from "./refusal.ts";
-import type { Ack, Link, Subscription, WakeRef } from "./state.ts";
-import { afterDelivery, firstPending, isInFlight, looked, nextRetry, woken } from "./wake-transitions.ts";
-
-/** The result of a worker's request. A refusal may still have changed something. */
-export interface Transition {
-  readonly subscription: Subscription;
-  readonly refusal: SubscriptionRefusal | null;
-}
+import { fenced, Refusal } from "./refusal.ts";
+import type { Ack, Link, Subscription, SubscriptionConfiguration, WakeRef } from "./state.ts";
+import { afterDelivery, firstPending, looked, nextRetry, wakeNamed, woken } from "./wake-transitions.ts";
 
 /** A worker's report about its wake. */
 export interface Progress {
@@ -30,7 +24,7 @@ export interface Next {
 
 /**
  * A worker claims the wake in flight, or a new one if there is work (§7.2). The wake then reports the same tails as the answer to
- * the worker.
+ * the worker. Without work, the result has no wake. Throws `Refusal`, as all steps of a worker do.
  */
 export function claimed(
   subscription: Subscription,
@@ -38,26 +32,20 @@ export function claimed(
   look: Look,
   wakeId: string,
   now: number,
-): Transition {
-  const { wake, generation, configuration } = subscription;
-  if (configuration.type !== "pull-wake") return wrongType(subscription);
+): Subscription {
+  const { wake, generation } = subscription;
+  assertType(subscription, "pull-wake");
   if (wake?.lease) {
     const members = { current_holder: wake.lease.holder, generation };
-    return refused(subscription, refusal("ALREADY_CLAIMED", "Another worker holds the lease.", members));
+    throw new Refusal("ALREADY_CLAIMED", "Another worker holds the lease.", members);
   }
   const current = relinked(subscription, look);
   const stream = firstPending(current.links, look.ends);
-  if (stream === null) {
-    // A worker that finds no work will not come back for this wake, so later work needs a new wake.
-    const idle = wake === null ? subscription : { ...subscription, wake: null, retry: null };
-    return refused(idle, refusal("NO_PENDING_WORK", "No stream has records that were not acknowledged."));
-  }
+  // A worker that finds no work will not come back for this wake, so later work needs a new wake.
+  if (stream === null) return wake === null ? subscription : { ...subscription, wake: null, retry: null };
   const base = { ...current, links: told(current.links, look.ends) };
   const awake = wake === null ? woken(base, stream, look.ends, wakeId, now) : base;
-  return leased(
-    { ...awake, retry: afterDelivery(awake.retry) },
-    { holder: worker, until: now + configuration.leaseTtlMs },
-  );
+  return leased({ ...awake, retry: afterDelivery(awake.retry) }, worker, now);
 }
 
 /** Moves cursors, and extends the lease. If the worker is done, ends the wake, and wakes again if there is more (§7.1, §7.2). */
@@ -67,15 +55,12 @@ export function acked(
   { acks, isDone, isAll }: Progress,
   look: Look,
   next: Next,
-): Transition {
-  if (!isHeld(subscription, ref)) return refused(subscription, fenced);
+): Subscription {
+  assertHeld(subscription, ref);
   const before = isAll ? allAcked(subscription.links) : subscription.links;
   const links = afterAcks(before, acks, look.ends);
-  if ("code" in links) return refused(subscription, links);
   const base = progressed({ ...subscription, links }, subscription.links);
-  if (isDone) return accepted(ended(base, look, next));
-  const holder = subscription.wake?.lease?.holder ?? null;
-  return leased(base, { holder, until: next.now + subscription.configuration.leaseTtlMs });
+  return isDone ? ended(base, look, next) : leased(base, base.wake?.lease?.holder ?? null, next.now);
 }
 
 /** Notes whether a cursor has moved since `before`. */
@@ -95,29 +80,25 @@ function ended(subscription: Subscription, look: Look, { wakeId, now, random }: 
 }
 
 /** Releases the wake. A new wake follows if there is work (§7.2). */
-export function released(subscription: Subscription, ref: WakeRef, look: Look, next: Next): Transition {
-  if (subscription.configuration.type !== "pull-wake") return wrongType(subscription);
-  if (!isHeld(subscription, ref)) return refused(subscription, fenced);
-  return accepted(ended(subscription, look, next));
+export function released(subscription: Subscription, ref: WakeRef, look: Look, next: Next): Subscription {
+  assertType(subscription, "pull-wake");
+  assertHeld(subscription, ref);
+  return ended(subscription, look, next);
 }
 
-/** Whether `ref` names the wake in flight, and that wake is leased. Otherwise a request about it is late (§7.3). */
-function isHeld(subscription: Subscription, ref: WakeRef): boolean {
-  return isInFlight(subscription, ref, subscription.wake) && subscription.wake.lease !== null;
+/** Refuses a late request: `ref` must name the wake in flight, and that wake must be leased (§7.3). */
+function assertHeld(subscription: Subscription, ref: WakeRef): void {
+  if (!wakeNamed(subscription, ref)?.lease) throw fenced();
 }
 
 /** Refuses a request that is for the other type of subscription. */
-export function wrongType(subscription: Subscription): Transition {
-  const message = `The subscription is of the type ${subscription.configuration.type}.`;
-  return refused(subscription, refusal("INVALID_REQUEST", message));
+export function assertType({ configuration }: Subscription, type: SubscriptionConfiguration["type"]): void {
+  if (configuration.type !== type)
+    throw new Refusal("INVALID_REQUEST", `The subscription is of the type ${configuration.type}.`);
 }
 
 /** The links of a new subscription: only the records up to `acks` count as processed. */
-export function begun(
-  links: readonly Link[],
-  acks: readonly Ack[],
-  ends: EndsByPath,
-): readonly Link[] | SubscriptionRefusal {
+export function begun(links: readonly Link[], acks: readonly Ack[], ends: EndsByPath): readonly Link[] {
   const listed = new Set(acks.map(({ stream }) => stream));
   const untouched = links.map((link) => ({
     ...link,
@@ -128,22 +109,18 @@ export function begun(
 }
 
 /** Applies all of the acknowledgements, or none. It ignores the ones for deleted streams or earlier lives. */
-function afterAcks(
-  links: readonly Link[],
-  acks: readonly Ack[],
-  ends: EndsByPath,
-): readonly Link[] | SubscriptionRefusal {
+function afterAcks(links: readonly Link[], acks: readonly Ack[], ends: EndsByPath): readonly Link[] {
   const moved = new Map(links.map((link) => [link.path, link]));
   for (const { stream, offset } of acks) {
     const link = moved.get(stream);
     // An offset within a record means that the record is not processed yet.
     const seq = parseOffset(offset)?.seq ?? null;
     const there = ends.get(stream);
-    if (link === undefined) return refusal("INVALID_OFFSET", `The stream ${stream} is not linked.`);
+    if (link === undefined) throw new Refusal("INVALID_OFFSET", `The stream ${stream} is not linked.`);
     if (seq === null)
-      return refusal("INVALID_OFFSET", `The offset of ${stream} is not an offset of this server.`);
+      throw new Refusal("INVALID_OFFSET", `The offset of ${stream} is not an offset of this server.`);
     if (there === undefined || isOfEarlierLife(link, there)) continue;
-    if (seq > there.tail) return refusal("INVALID_OFFSET", `The offset of ${stream} lies beyond its end.`);
+    if (seq > there.tail) throw new Refusal("INVALID_OFFSET", `The offset of ${stream} lies beyond its end.`);
     // A worker that works on parts at the same time may send an older offset after a newer one.
     moved.set(stream, { ...link, acked: Math.max(link.acked, seq) });
   }
@@ -151,20 +128,8 @@ function afterAcks(
 }
 
 /** Sets the lease. A worker that works on a wake has received it, even if the delivery seemed to fail. */
-function leased(
-  subscription: Subscription,
-  lease: { readonly holder: string | null; readonly until: number },
-) {
-  const { wake } = subscription;
-  return accepted(
-    wake === null ? subscription : { ...subscription, wake: { ...wake, isDelivered: true, lease } },
-  );
-}
-
-export function accepted(subscription: Subscription): Transition {
-  return { subscription, refusal: null };
-}
-
-export function refused(subscription: Subscription, why: SubscriptionRefusal): Transition {
-  return { subscription, refusal: why };
+function leased(subscription: Subscription, holder: string | null, now: number): Subscription {
+  const { wake, configuration } = subscription;
+  const lease = { holder, until: now + configuration.leaseTtlMs };
+  return wake === null ? subscription : { ...subscription, wake: { ...wake, isDelivered: true, lease } };
 }

@@ -1,5 +1,6 @@
 import { LINKS_MAX, subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
 import type { EndsByPath, Look } from "../../../src/streams/subscriptions/links.ts";
+import { Refusal } from "../../../src/streams/subscriptions/refusal.ts";
 import type {
   Subscription,
   SubscriptionConfiguration,
@@ -63,4 +64,14 @@ export function lookAt(tails: Readonly<Record<string, number>>, found: readonly 
 export function refOf({ generation, wake }: Subscription): WakeRef {
   if (wake === null) throw new Error("there is no wake in flight");
   return { generation, wakeId: wake.id };
+}
+
+/** The state after a worker's step, and its refusal. A step that is refused leaves the state as it was. */
+export function tried(before: Subscription, step: (state: Subscription) => Subscription) {
+  try {
+    return { subscription: step(before), refusal: null };
+  } catch (refusal) {
+    if (refusal instanceof Refusal) return { subscription: before, refusal };
+    throw refusal;
+  }
 }

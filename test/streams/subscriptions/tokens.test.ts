@@ -1,7 +1,8 @@
 import { sign } from "hono/jwt";
 import { expect, test } from "vitest";
+import type { Refusal } from "../../../src/streams/subscriptions/refusal.ts";
 import type { Subscription } from "../../../src/streams/subscriptions/state.ts";
-import { mintToken, tokenFault } from "../../../src/streams/subscriptions/tokens.ts";
+import { assertToken, mintToken } from "../../../src/streams/subscriptions/tokens.ts";
 import { looked } from "../../../src/streams/subscriptions/wake-transitions.ts";
 import { lookAt, refOf, subscriptionOf, webhook } from "./fixture.ts";
 
@@ -9,7 +10,10 @@ const woken = looked(subscriptionOf(webhook), lookAt({ "events/a": 5 }), "w1", 1
 const next: Subscription = { ...woken, generation: 2, wake: woken.wake && { ...woken.wake, id: "w2" } };
 
 const codeOf = async (token: string, subscription = woken, asked = refOf(subscription), secret = "secret") =>
-  (await tokenFault(token, secret, subscription, asked))?.code ?? null;
+  assertToken(token, secret, subscription, asked).then(
+    () => null,
+    ({ code }: Refusal) => code,
+  );
 
 test("a token is valid for the wake that it came with", async () => {
   expect(await codeOf(await mintToken(woken, "secret"))).toBeNull();

@@ -13,7 +13,7 @@ import {
   looked,
 } from "../../../src/streams/subscriptions/wake-transitions.ts";
 import { acked, claimed, released } from "../../../src/streams/subscriptions/worker-transitions.ts";
-import { lookAt, pull, subscriptionOf, webhook } from "./fixture.ts";
+import { lookAt, pull, subscriptionOf, tried, webhook } from "./fixture.ts";
 
 const paths = ["events/a", "events/b", "events/c"];
 
@@ -85,13 +85,14 @@ class Model {
       case "finish":
         return finished(state, ref);
       case "claim":
-        return claimed(state, "worker", look, id, now).subscription;
+        return tried(state, () => claimed(state, "worker", look, id, now)).subscription;
       case "release":
-        return released(state, ref, look, { wakeId: id, now, random: 0.5 }).subscription;
+        return tried(state, () => released(state, ref, look, { wakeId: id, now, random: 0.5 })).subscription;
       case "wait":
         return state;
       default:
-        return acked(state, ref, ack, look, { wakeId: id, now, random: 0.5 }).subscription;
+        return tried(state, () => acked(state, ref, ack, look, { wakeId: id, now, random: 0.5 }))
+          .subscription;
     }
   }
 }

@@ -8,13 +8,8 @@ import {
   finished,
   looked,
 } from "../../../src/streams/subscriptions/wake-transitions.ts";
-import {
-  acked,
-  claimed,
-  released,
-  type Transition,
-} from "../../../src/streams/subscriptions/worker-transitions.ts";
-import { lookAt, pull, refOf, subscriptionOf, TTL, webhook } from "./fixture.ts";
+import { acked, claimed, released } from "../../../src/streams/subscriptions/worker-transitions.ts";
+import { lookAt, pull, refOf, subscriptionOf, TTL, tried, webhook } from "./fixture.ts";
 
 const NOW = 100_000;
 const work = lookAt({ "events/a": 5 });
@@ -28,7 +23,7 @@ const taken = (configuration: SubscriptionConfiguration) =>
   delivered(woken(configuration), refOf(woken(configuration)));
 const refused = (configuration: SubscriptionConfiguration) =>
   failed(woken(configuration), refOf(woken(configuration)), NOW, 0.5);
-const held = () => claimed(taken(pull), "worker-1", work, "unused", NOW).subscription;
+const held = () => claimed(taken(pull), "worker-1", work, "unused", NOW);
 /** Ten wakes in a row have ended without progress. The last one reported the records before 5. */
 const stopped = () =>
   subscriptionOf(webhook, {
@@ -61,21 +56,20 @@ type State = keyof typeof states;
 
 const ack = (seq: number) => [{ stream: "events/a", offset: formatOffset(seq) }];
 const mine = (state: Subscription) => (state.wake === null ? stale : refOf(state));
-const quiet = (subscription: Subscription): Transition => ({ subscription, refusal: null });
 
 /** Everything that can happen to a subscription. */
 const events = {
-  "a look, with work": (s) => quiet(looked(s, work, "w8", NOW)),
-  "a look, with newer work": (s) => quiet(looked(s, lookAt({ "events/a": 6 }), "w8", NOW)),
-  "a look, without work": (s) => quiet(looked(s, noWork, "w8", NOW)),
-  "some time": (s) => quiet(expired(s, NOW + TTL - 1, 0.5)),
-  "the lease's time": (s) => quiet(expired(s, NOW + TTL, 0.5)),
-  "a delivery": (s) => quiet(delivered(s, mine(s))),
-  "a late delivery": (s) => quiet(delivered(s, stale)),
-  "done at once": (s) => quiet(finished(s, mine(s))),
-  "done late": (s) => quiet(finished(s, stale)),
-  "a failure": (s) => quiet(failed(s, mine(s), NOW, 0.5)),
-  "a late failure": (s) => quiet(failed(s, stale, NOW, 0.5)),
+  "a look, with work": (s) => looked(s, work, "w8", NOW),
+  "a look, with newer work": (s) => looked(s, lookAt({ "events/a": 6 }), "w8", NOW),
+  "a look, without work": (s) => looked(s, noWork, "w8", NOW),
+  "some time": (s) => expired(s, NOW + TTL - 1, 0.5),
+  "the lease's time": (s) => expired(s, NOW + TTL, 0.5),
+  "a delivery": (s) => delivered(s, mine(s)),
+  "a late delivery": (s) => delivered(s, stale),
+  "done at once": (s) => finished(s, mine(s)),
+  "done late": (s) => finished(s, stale),
+  "a failure": (s) => failed(s, mine(s), NOW, 0.5),
+  "a late failure": (s) => failed(s, stale, NOW, 0.5),
   "a claim": (s) => claimed(s, "worker-2", work, "w8", NOW),
   "a claim, without work": (s) => claimed(s, "worker-2", noWork, "w8", NOW),
   "an ack": (s) => acked(s, mine(s), { acks: ack(3), isDone: false, isAll: false }, work, next),
@@ -87,12 +81,13 @@ const events = {
   "a release": (s) => released(s, mine(s), work, next),
   "a release, without work": (s) => released(s, mine(s), noWork, next),
   "a late release": (s) => released(s, stale, work, next),
-} satisfies Record<string, (state: Subscription) => Transition>;
+} satisfies Record<string, (state: Subscription) => Subscription>;
 
 type Event = keyof typeof events;
 
 /** "=": nothing has changed. */
-function told(before: Subscription, { subscription, refusal }: Transition): string {
+function told(before: Subscription, event: Event): string {
+  const { subscription, refusal } = tried(before, events[event]);
   const { wake, generation, links, retry } = subscription;
   const who = wake?.lease ? ` ${wake.lease.holder ?? "webhook"} for ${wake.lease.until - NOW}` : "";
   const flight =
@@ -138,7 +133,7 @@ const pullWaits = {
   "an ack, done with all": fenced,
   ...{ "a release": fenced, "a release, without work": fenced },
   "a claim": "delivered 7 w7 worker-2 for 10000, acked 2",
-  "a claim, without work": "NO_PENDING_WORK idle, acked 2",
+  "a claim, without work": "idle, acked 2",
 };
 
 /** The result of each event in each state; the type ensures that it is complete. */
@@ -194,7 +189,7 @@ const table: Record<State, Record<Event, string>> = {
     "a look, with newer work": "woken 7 w8, acked 2",
     "a look, without work": same,
     "a claim": "delivered 7 w8 worker-2 for 10000, acked 2",
-    "a claim, without work": "NO_PENDING_WORK =",
+    "a claim, without work": same,
   },
   "pull, woken": {
     ...inFlight,
@@ -230,14 +225,14 @@ const table: Record<State, Record<Event, string>> = {
 describe.each(Object.keys(states) as State[])("%s", (name) => {
   it.each(Object.keys(events) as Event[])("%s", (event) => {
     const before = states[name];
-    expect(told(before, events[event](before))).toBe(table[name][event]);
+    expect(told(before, event)).toBe(table[name][event]);
   });
 });
 
 it("a clock that was ahead for a moment holds back no wake, and an ordinary pause does", () => {
   for (const state of Object.values(states)) expect(expired(state, NOW, 0.5)).toBe(state);
   const later = NOW + 8 * 3_600_000;
-  const ahead = claimed(idle(pull), "worker-1", work, "w8", later).subscription;
+  const ahead = claimed(idle(pull), "worker-1", work, "w8", later);
   expect(expired(ahead, later, 0.5)).toBe(ahead);
   expect(expired(ahead, NOW, 0.5).wake).toBeNull();
   const paused = failed(woken(webhook), refOf(woken(webhook)), later, 0.5);
@@ -247,7 +242,7 @@ it("a clock that was ahead for a moment holds back no wake, and an ordinary paus
 
 describe("a refusal", () => {
   it("of a claim names the holder of the lease and the generation", () => {
-    const { refusal } = claimed(held(), "worker-2", work, "w8", NOW);
+    const { refusal } = tried(held(), events["a claim"]);
     expect(refusal).toMatchObject({ members: { current_holder: "worker-1", generation: 7 } });
   });
 
@@ -259,16 +254,9 @@ describe("a refusal", () => {
     ["that never came from this server", "events/a", "3"],
   ])("of an ack %s moves no cursor, not even those of its valid offsets", (_, stream, offset) => {
     const acks = [...ack(4), { stream, offset }];
-    const state = held();
-    const { subscription, refusal } = acked(
-      state,
-      refOf(state),
-      { acks, isDone: true, isAll: false },
-      work,
-      next,
-    );
+    const progress = { acks, isDone: true, isAll: false };
+    const { refusal } = tried(held(), (state) => acked(state, refOf(state), progress, work, next));
     expect(refusal?.code).toBe("INVALID_OFFSET");
-    expect(subscription).toBe(state);
   });
 });
 
@@ -276,68 +264,44 @@ describe("an ack", () => {
   it("that is older than another moves no cursor back, and counts for the other streams", () => {
     const state = held();
     const acks = [...ack(4), ...ack(3)];
-    const { subscription, refusal } = acked(
-      state,
-      refOf(state),
-      { acks, isDone: false, isAll: false },
-      work,
-      next,
-    );
-    expect([refusal, subscription.links[0]?.acked]).toEqual([null, 4]);
+    const subscription = acked(state, refOf(state), { acks, isDone: false, isAll: false }, work, next);
+    expect(subscription.links[0]?.acked).toBe(4);
     const older = { acks: ack(1), isDone: false, isAll: false };
     expect(acked(subscription, refOf(subscription), older, work, next)).toMatchObject({
-      refusal: null,
-      subscription: { links: [{ acked: 4 }] },
+      links: [{ acked: 4 }],
     });
   });
 
   it("of the same offset again is accepted", () => {
-    const state = acked(
-      held(),
-      refOf(held()),
-      { acks: ack(4), isDone: false, isAll: false },
-      work,
-      next,
-    ).subscription;
+    const state = acked(held(), refOf(held()), { acks: ack(4), isDone: false, isAll: false }, work, next);
     const again = acked(state, refOf(state), { acks: ack(4), isDone: true, isAll: false }, work, next);
-    expect(again.refusal).toBeNull();
-    expect(again.subscription.links[0]?.acked).toBe(4);
+    expect(again.links[0]?.acked).toBe(4);
   });
 
   it("within a record, where events of text have ended, acknowledges all records before it", () => {
     const acks = [{ stream: "events/a", offset: formatOffset(3, 1) }];
-    const { subscription, refusal } = acked(
-      held(),
-      refOf(held()),
-      { acks, isDone: false, isAll: false },
-      work,
-      next,
-    );
-    expect([refusal, subscription.links[0]?.acked]).toEqual([null, 3]);
+    const subscription = acked(held(), refOf(held()), { acks, isDone: false, isAll: false }, work, next);
+    expect(subscription.links[0]?.acked).toBe(3);
   });
 
   it("of a stream that no longer exists changes nothing", () => {
     const state = held();
-    const { subscription, refusal } = acked(
+    const subscription = acked(
       state,
       refOf(state),
       { acks: ack(5), isDone: true, isAll: false },
       lookAt({}),
       next,
     );
-    expect(refusal).toBeNull();
     expect(subscription).toMatchObject({ wake: null, links: [{ acked: 2 }] });
   });
 
   it("without offsets is a heartbeat", () => {
     const state = held();
-    const { subscription } = acked(
-      state,
-      refOf(state),
-      { acks: [], isDone: false, isAll: false },
-      lookAt({}),
-      { ...next, now: NOW + 700 },
-    );
+    const subscription = acked(state, refOf(state), { acks: [], isDone: false, isAll: false }, lookAt({}), {
+      ...next,
+      now: NOW + 700,
+    });
     expect(subscription.wake?.lease).toEqual({ holder: "worker-1", until: NOW + 700 + TTL });
     expect(subscription.links).toEqual(state.links);
   });
