@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { authorize } from "../http/auth/auth.ts";
 import type { AppEnv } from "../http/env.ts";
-import { errorResponses, problemContent } from "../http/openapi.ts";
+import { problemContent } from "../http/openapi.ts";
 import { producerHeaders, producerOf } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { invalidRequest, validatedHeaders } from "../http/validation.ts";
@@ -13,7 +13,7 @@ import { type Api, carryOut } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
 import { contentTypeOf, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
-import { type Route, streamName, streamParams, visitStreams, writeRefusal } from "./request.ts";
+import { type Route, streamName, visitStreams, writeRefusal } from "./request.ts";
 
 const appendHeaders = z.object({
   "stream-seq": z
@@ -30,13 +30,10 @@ const progress = ["Stream-Next-Offset", "Stream-Closed", "Producer-Epoch", "Prod
 
 export const appendRoute: Route = {
   method: "post",
-  path: "/stream/{path}",
   operationId: "appendToStream",
   security: [{ bearer: ["append"] }],
   summary: "Append to a stream, close it, or both at once",
   description: "All messages or none. Without a body it only closes the stream.",
-  tags: ["streams"],
-  params: streamParams,
   headers: appendHeaders,
   content: { content: messageDocs.given },
   responses: {
@@ -61,7 +58,6 @@ export const appendRoute: Route = {
       ),
       content: problemContent,
     },
-    ...errorResponses,
   },
 };
 

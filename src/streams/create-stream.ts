@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { assertMayFork, authorize } from "../http/auth/auth.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
-import { errorResponses, problemContent } from "../http/openapi.ts";
+import { problemContent } from "../http/openapi.ts";
 import { naturalParameter } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { bytesRecord } from "../http/records-in/record-input.ts";
@@ -23,7 +23,6 @@ import {
   type Route,
   sourceName,
   streamName,
-  streamParams,
   visitStreams,
 } from "./request.ts";
 
@@ -62,14 +61,11 @@ const end = ["Stream-Next-Offset", "Stream-Closed"] as const;
 
 export const createRoute: Route = {
   method: "put",
-  path: "/stream/{path}",
   operationId: "createStream",
   security: [{ bearer: ["admin"] }],
   summary: "Create a stream, or a fork of one",
   description:
     "Idempotent. The stream begins with the body, and keeps the body's type. The default type is `application/octet-stream`; a fork takes the type of its source.",
-  tags: ["streams"],
-  params: streamParams,
   headers: createHeaders,
   content: { content: messageDocs.given },
   responses: {
@@ -80,7 +76,6 @@ export const createRoute: Route = {
         "A stream with other settings exists; or the source of a fork is deleted, or has another type.",
       content: problemContent,
     },
-    ...errorResponses,
   },
 };
 

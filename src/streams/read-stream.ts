@@ -2,7 +2,6 @@ import type { Context } from "hono";
 import { authorize } from "../http/auth/auth.ts";
 import { credentialOfFollower } from "../http/auth/credential.ts";
 import type { AppEnv } from "../http/env.ts";
-import { errorResponses } from "../http/openapi.ts";
 import { accessTokenQuery, naturalParameter } from "../http/parameters.ts";
 import { paidBody } from "../http/payer.ts";
 import { readHeaders } from "../http/records-out/read-parameters.ts";
@@ -17,7 +16,7 @@ import { CURSOR_MAX, type Live, longPoll, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
 import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start, streamReader } from "./reader.ts";
-import { linearizable, type Route, streamName, streamParams, visitStreams } from "./request.ts";
+import { linearizable, type Route, streamName, visitStreams } from "./request.ts";
 
 const beginning: Start = { from: { at: "earliest" }, byte: 0 };
 
@@ -48,12 +47,9 @@ const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as co
 
 export const readRoute: Route = {
   method: "get",
-  path: "/stream/{path}",
   operationId: "readStream",
   security: [{ bearer: ["read"] }],
   summary: "Read a stream, or follow it",
-  tags: ["streams"],
-  params: streamParams,
   query: readQuery,
   headers: readHeaders.pick({ "if-none-match": true }),
   responses: {
@@ -78,7 +74,6 @@ export const readRoute: Route = {
       headers: headersTold(...place, "Stream-Cursor"),
     },
     304: { description: "The cached answer is still valid.", headers: headersTold(...place, "ETag") },
-    ...errorResponses,
   },
 };
 
@@ -110,18 +105,14 @@ function catchUp(c: Context<AppEnv>, page: Page, start: Start): Response {
 
 export const headRoute: Route = {
   method: "head",
-  path: "/stream/{path}",
   operationId: "headStream",
   security: [{ bearer: ["read"] }],
   summary: "A stream's end, type and expiry, in headers",
-  tags: ["streams"],
-  params: streamParams,
   responses: {
     200: {
       description: "The stream.",
       headers: headersTold("Stream-Next-Offset", "Stream-Closed", "Stream-TTL", "Stream-Expires-At"),
     },
-    ...errorResponses,
   },
 };
 

@@ -1,10 +1,9 @@
-import type { Context, Handler } from "hono";
+import type { Context } from "hono";
 import { tryDecodeURIComponent } from "hono/utils/url";
 import { type AppEnv, prefixOf } from "../http/env.ts";
-import type { Routes } from "../http/lazy-app.ts";
 import { clusterName, logName } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
-import { describe, type Operation } from "../http/route.ts";
+import type { Operation } from "../http/route.ts";
 import { clusterNameIn, MAIN } from "../http/scope.ts";
 import { invalidRequest, validated } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
@@ -24,33 +23,8 @@ export function visitStreams(c: Context<AppEnv>, api: Api): Promise<Visit> {
   return visit(c, api, REQUEST_TIMEOUT_MS);
 }
 
-/** An operation of this API, for the OpenAPI document. */
-export type Route = Omit<Operation, "params" | "operationId"> & {
-  /** The path below `/v1`. `{path}` stands for a stream's path, with its slashes. */
-  readonly path: string;
-  readonly operationId: string;
-  /** Path parameters. */
-  readonly params: Readonly<Record<string, z.ZodType>>;
-};
-
-/**
- * Serves a route, and adds it to the document. The handler validates the request itself, because the protocol prescribes the
- * answers.
- */
-export function serveRoute(routes: Routes, route: Route, handler: Handler<AppEnv>): void {
-  describeRoute(routes, route);
-  routes.on(route.method, `/v1${route.path}`, handler);
-}
-
-/** Adds a route to the document, without serving it. */
-export function describeRoute(routes: Routes, route: Route): void {
-  const { params, ...rest } = route;
-  describe(routes, {
-    ...rest,
-    path: `/v1${route.path}`,
-    params: z.object(params),
-  });
-}
+/** An operation on a stream, for the OpenAPI document. All have the same path. */
+export type Route = Omit<Operation, "path">;
 
 /** The first segment of the control API's paths, which are not streams (§6). */
 const RESERVED_SEGMENT = "__ds";
@@ -117,7 +91,7 @@ export function writeRefusal(refusal: Refusal, name: string): Problem {
   }
 }
 
-function invalidHeader(name: string, message: string): Problem {
+export function invalidHeader(name: string, message: string): Problem {
   return invalidRequest("header", [{ path: [name], message }]);
 }
 

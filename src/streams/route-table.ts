@@ -50,7 +50,6 @@ const secure: MiddlewareHandler = async (c, next) => {
 export function streamRoutes(app: LazyApp, api: Api): void {
   const shared = crossOrigin(app, streamsFace);
   for (const path of streamPaths) app.use(path, secure, shared);
-  app.load([], async (routes) => (await import("./subscriptions/docs.ts")).describeMessages(routes));
   const reserved = routingPaths("/v1/stream/__ds/*");
   app.on("ALL", reserved, protocolErrors);
   app.load(

@@ -1,45 +1,37 @@
 import type { Context } from "hono";
-import { type Action, allows, assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts";
+import {
+  type Action,
+  assertAllowed,
+  assertConfigured,
+  authenticate,
+  type Grant,
+} from "../../http/auth/auth.ts";
 import { credentialInHeader } from "../../http/auth/credential.ts";
 import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
 import { Problem } from "../../http/problem.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
-import { type Api, visit } from "../../routing/visit.ts";
+import type { Api } from "../../routing/visit.ts";
 import { callOf } from "../../routing/world.ts";
 import { askDeliverer, clockAheadMs, delivererPaths } from "../../transport/deliverer.ts";
 import { TransportError } from "../../transport/transport-error.ts";
-import { REQUEST_TIMEOUT_MS, type Route, serveRoute } from "../request.ts";
+import { REQUEST_TIMEOUT_MS, visitStreams } from "../request.ts";
 import { targetsOf } from "./configuration.ts";
-import { subscriptionParams } from "./input.ts";
+import { subscriptionId } from "./input.ts";
 import type { CallerKeys } from "./keyring.ts";
-import { isChange, type Operation, type PaidOperation, refusalReply, responseOf } from "./operation.ts";
+import { isChange, type Operation, type PaidOperation } from "./operation.ts";
 import { Refusal } from "./refusal.ts";
 import type { Subscription } from "./state.ts";
 import { backingOf, Store } from "./store.ts";
+import { claimsOf, payerOf } from "./tokens.ts";
 
 /** How long an operation may take, ms: it reads and writes, and may repeat both. */
 const operationTimeoutMs = 30_000;
 
 /** A body has room for an acknowledgement of each stream that a subscription may have. */
 const bodyBytesMax = 2_097_152;
-
-/** Serves a route whose refusals have the protocol's own form. */
-export function serveControl(
-  routes: Routes,
-  route: Route,
-  handler: (c: Context<AppEnv>) => Promise<Response>,
-): void {
-  serveRoute(routes, route, (c) => handler(c).catch((error: unknown) => responseOf(refusalReply(error))));
-}
-
-/** The subscription in a path. Throws `INVALID_REQUEST`. */
-export function subscriptionInPath(c: Context<AppEnv>): string {
-  return parsed(subscriptionParams.id, c.req.param("id"), "id");
-}
 
 /** A body, checked by `schema`. Throws `INVALID_REQUEST`, and the problems of `readBody`. */
 export async function jsonBody<T extends z.ZodType>(c: Context<AppEnv>, schema: T): Promise<z.output<T>> {
@@ -57,7 +49,7 @@ export async function operate(
   operation: Operation,
   payer = c.get("tenant") ?? "",
 ): Promise<Response> {
-  const { call, cluster } = await visit(c, api, REQUEST_TIMEOUT_MS);
+  const { call, cluster } = await visitStreams(c, api);
   const { DELIVERERS: deliverers } = c.env;
   const aheadMs = isChange(operation)
     ? await readFromDeliverer("clock", clockAheadMs(deliverers, cluster, api.world.now))
@@ -92,12 +84,6 @@ export function storeOf(c: Context<AppEnv>, api: Api): Store {
   return new Store(backingOf(api, clusterNameIn(c), () => callOf(c, api.world, REQUEST_TIMEOUT_MS)));
 }
 
-/** The URL of the stream root that a request came to. */
-export function streamRootOf(c: Context<AppEnv>): string {
-  const { origin, pathname } = new URL(c.req.url);
-  return origin + pathname.slice(0, pathname.indexOf("/__ds"));
-}
-
 /** A value of a request, checked by `schema`. Throws `INVALID_REQUEST`. */
 export function parsed<T extends z.ZodType>(schema: T, value: unknown, where: string): z.output<T> {
   const { data, success, error } = schema.safeParse(value);
@@ -122,11 +108,12 @@ export async function authorizeTargets(
 }
 
 /**
- * The full id of a subscription. It begins with the prefix of the tokens that may use it, as a log's name does. So tokens for
- * different logs never get in each other's way. A token may leave its prefix out.
+ * The full id of the subscription in the path. It begins with the prefix of the tokens that may use it, as a log's name does. So
+ * tokens for different logs never get in each other's way. A token may leave its prefix out. Throws `INVALID_REQUEST`.
  */
-export function idOf({ prefix }: Grant, id: string): string {
-  return parsed(subscriptionParams.id, id.startsWith(prefix) ? id : prefix + id, "id");
+export function idOf(c: Context<AppEnv>, { prefix }: Grant): string {
+  const id = parsed(subscriptionId, c.req.param("id"), "id");
+  return id.startsWith(prefix) ? id : parsed(subscriptionId, prefix + id, "id");
 }
 
 /**
@@ -135,22 +122,14 @@ export function idOf({ prefix }: Grant, id: string): string {
  */
 export async function authorizeSubscription(c: Context<AppEnv>, api: Api, action: Action): Promise<string> {
   const grant = await authorizeTargets(c, action, []);
-  const id = idOf(grant, subscriptionInPath(c));
+  const id = idOf(c, grant);
   const stored = grant.prefix === "" ? null : await storeOf(c, api).get(id);
   if (stored !== null) assertAllAllowed(c, grant, action, targetsIn(stored.subscription));
   return id;
 }
 
-/** The subscriptions that the request's token may read, by id. Throws as `authorizeTargets`. */
-export async function readableSubscriptions(c: Context<AppEnv>, api: Api): Promise<readonly Subscription[]> {
-  const grant = await authorizeTargets(c, "read", []);
-  const mayRead = (target: string): boolean => allows(grant, "read", clusterNameIn(c), target);
-  const stored = await storeOf(c, api).all(grant.prefix);
-  return stored.map(({ subscription }) => subscription).filter((one) => targetsIn(one).every(mayRead));
-}
-
 /** What a token must cover for a subscription: its pattern's beginning, and the streams that are linked by name. */
-function targetsIn({ configuration, links }: Subscription): readonly string[] {
+export function targetsIn({ configuration, links }: Subscription): readonly string[] {
   const paths = links.filter(({ isExplicit }) => isExplicit).map(({ path }) => path);
   return [...targetsOf(configuration), ...paths];
 }
@@ -162,6 +141,25 @@ function assertAllAllowed(
   targets: readonly string[],
 ): void {
   for (const target of [grant.prefix, ...targets]) assertAllowed(grant, action, clusterNameIn(c), target);
+}
+
+/**
+ * Checks that a request has a wake's token for the subscription in its path, before its body is read. All other requests get the
+ * same answer, whether or not the subscription exists, and wake nothing. The deliverer decides whether the token's wake is still
+ * in flight.
+ */
+export async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys) {
+  assertConfigured(c.env);
+  const name = parsed(subscriptionId, c.req.param("id"), "id");
+  const token = credentialInHeader(c)?.token ?? "";
+  const secret = token === "" ? null : await known.secret(c);
+  const claims = secret === null ? null : await claimsOf(token, secret);
+  // A worker may leave the prefix out of the id in the path.
+  if (!claims?.sub.endsWith(name))
+    throw new Refusal("TOKEN_INVALID", "The request carries no token of this subscription.");
+  const payer = payerOf(claims, api.world.now());
+  await c.get("admit")?.(c, { cluster: clusterNameIn(c), prefix: payer });
+  return { id: claims.sub, token, payer };
 }
 
 /** How long an isolate keeps a cluster's keys, ms. During this time the isolate may not know of a new key. */
@@ -220,13 +218,8 @@ export class KnownKeys {
   async #ask(c: Context<AppEnv>, name: string, now: number): Promise<CallerKeys> {
     const call = callOf(c, this.#api.world, REQUEST_TIMEOUT_MS);
     const cluster = await this.#api.directory.resolveForAnyone(call, name, now);
-    const answer = await askDeliverer(
-      c.env.DELIVERERS,
-      cluster,
-      delivererPaths.keys,
-      null,
-      REQUEST_TIMEOUT_MS,
-    );
+    const { DELIVERERS: deliverers } = c.env;
+    const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, REQUEST_TIMEOUT_MS);
     if (!answer.ok) throw new TransportError(`the deliverer of ${name} gives no keys`);
     const keys = await answer.json<CallerKeys>();
     this.#known.set(name, { keys, at: now });

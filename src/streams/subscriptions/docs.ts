@@ -1,66 +1,47 @@
 import type { OpenAPIRegistry } from "@asteasolutions/zod-to-openapi";
 import type { Routes } from "../../http/lazy-app.ts";
+import { describe, type Operation } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
-import type { Route } from "../request.ts";
-import { controlOutput } from "../sse-events.ts";
-import { notificationOutput, publicKeyOutput, refusalOutput, wakeEventOutput } from "./output.ts";
+import { linkedPath, subscriptionId } from "./input.ts";
+import { notificationOutput, refusalOutput, wakeEventOutput } from "./output.ts";
 import { type RefusalCode, refusalStatus } from "./refusal.ts";
 
-/** The common parts of the subscriptions' routes in the document. */
-export const shared = { tags: ["subscriptions"] };
+/** A route of subscriptions, for the OpenAPI document. */
+export interface RouteDocs extends Operation {
+  /** Its refusals besides `INVALID_REQUEST`. Other refusals may have the same statuses. */
+  readonly refusals?: readonly RefusalCode[];
+}
 
-const content = { "application/json": { schema: refusalOutput } };
+const tags = ["subscriptions"];
 
-/** Documents the refusals of a route by status: `codes` and `INVALID_REQUEST`. Other refusals may have the same statuses. */
-export function refusals(...codes: readonly RefusalCode[]) {
-  const byStatus = Object.groupBy(["INVALID_REQUEST" as const, ...codes], (code) => refusalStatus[code]);
-  const answers = Object.entries(byStatus).map(([status, names]) => [
+/** An answer with JSON. */
+export function json(schema: z.ZodType, description: string) {
+  return { description, content: { "application/json": { schema } } };
+}
+
+/** Adds a route to the document, with the parameters in its path, and with its refusals by status. */
+export function describeControl(routes: Routes, { refusals = [], ...route }: RouteDocs): void {
+  const params = z.object({
+    ...(route.path.includes("{id}") && { id: subscriptionId }),
+    ...(route.path.includes("{path}") && { path: linkedPath }),
+  });
+  const byStatus = Map.groupBy(["INVALID_REQUEST" as const, ...refusals], (code) => refusalStatus[code]);
+  const refused = Array.from(byStatus, ([status, codes]) => [
     status,
-    { description: `${names.map((name) => `\`${name}\``).join(", ")}, or the name of a problem.`, content },
+    json(refusalOutput, `${codes.map((code) => `\`${code}\``).join(", ")}, or the name of a problem.`),
   ]);
-  const description =
+  const other =
     "Another refusal. Its code is the name of a problem (GET /problems) in capitals, like `NO_LEADER` for `no-leader`.";
-  return { ...Object.fromEntries(answers), default: { description, content } };
+  const responses = {
+    ...route.responses,
+    ...Object.fromEntries(refused),
+    default: json(refusalOutput, other),
+  };
+  describe(routes, { ...route, tags, params, responses });
 }
 
-export const keysRoute: Route = {
-  ...shared,
-  method: "get",
-  path: "/stream/__ds/jwks.json",
-  operationId: "listWebhookKeys",
-  summary: "The public keys of webhook signatures",
-  description:
-    "A key signs for 90 days. Then the next one is published, and signs a day later. The last one stays published for another day. If a cached set has no key with the `kid` of a signature, fetch it again.",
-  security: [],
-  params: {},
-  responses: {
-    200: {
-      description: "A JWK set (RFC 7517 §5).",
-      content: { "application/jwk-set+json": { schema: z.object({ keys: z.array(publicKeyOutput) }) } },
-    },
-    ...refusals(),
-  },
-};
-
-export const revokeKeysRoute: Route = {
-  ...shared,
-  method: "delete",
-  path: "/stream/__ds/jwks.json",
-  operationId: "revokeWebhookKeys",
-  security: [{ bearer: ["admin"] }],
-  summary: "Revoke the keys of webhook signatures, after a leak",
-  description: "A new key signs at once, and earlier keys are not published any more.",
-  params: {},
-  responses: { 204: { description: "The keys were revoked, or there were none." }, ...refusals() },
-};
-
-/** Documents the messages that belong to no operation: events, webhook calls and wake events. */
-export function describeMessages({ descriptions }: Routes): void {
-  descriptions.push((document) => document.register("StreamControl", controlOutput), describeWakes);
-}
-
-/** The messages to webhooks and wake streams, and the tokens of wakes. */
-function describeWakes(registry: OpenAPIRegistry): void {
+/** Documents what belongs to no route: the messages to webhooks and wake streams, and the tokens of wakes. */
+export function describeWakes(registry: OpenAPIRegistry): void {
   registry.registerComponent("securitySchemes", "wake", {
     type: "http",
     scheme: "bearer",
@@ -68,7 +49,7 @@ function describeWakes(registry: OpenAPIRegistry): void {
   });
   registry.register("WakeEvent", wakeEventOutput);
   registry.registerWebhook({
-    ...shared,
+    tags,
     method: "post",
     path: "wake",
     operationId: "wake",

@@ -9,7 +9,7 @@ const idLengthMax = 255;
 /** One or two dots are not an id, because URL parsers remove such a segment (URL Standard, path state). */
 const idPattern = /^(?!\.{1,2}$)[^\s\p{Cc}]+$/u;
 
-const subscriptionId = z
+export const subscriptionId = z
   .string()
   .max(idLengthMax, `must have at most ${idLengthMax} characters`)
   .regex(idPattern, `must be 1 to ${idLengthMax} characters, without spaces, and not . or ..`)
@@ -19,9 +19,6 @@ const subscriptionId = z
     example: "billing",
     pattern: idPattern.source,
   });
-
-/** Path parameters of a subscription. */
-export const subscriptionParams = { id: subscriptionId };
 
 /** A stream that is linked, or was. It need not be a valid path of a new stream. */
 export const linkedPath = writtenPath.openapi({

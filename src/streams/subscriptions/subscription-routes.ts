@@ -1,36 +1,268 @@
 import type { Context } from "hono";
-import { assertConfigured } from "../../http/auth/auth.ts";
-import type { AppEnv } from "../../http/env.ts";
+import { allows, assertConfigured } from "../../http/auth/auth.ts";
+import { type AppEnv, isLocal } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
+import { clusterNameIn } from "../../http/scope.ts";
+import * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/visit.ts";
-import { authorizeTargets, KnownKeys, operate, serveControl } from "./control-request.ts";
-import { controlRoutes } from "./control-routes.ts";
-import { keysRoute, revokeKeysRoute } from "./docs.ts";
-import { workerRoutes } from "./worker-routes.ts";
+import { subscriptionInput, targetsOf } from "./configuration.ts";
+import {
+  authorizeSubscription,
+  authorizeTargets,
+  bearerIn,
+  idOf,
+  jsonBody,
+  KnownKeys,
+  operate,
+  parsed,
+  storeOf,
+  targetsIn,
+} from "./control-request.ts";
+import { describeControl, describeWakes, json, type RouteDocs } from "./docs.ts";
+import { ackInput, claimInput, linkedPath, streamsInput, wakeInput } from "./input.ts";
+import { refusalReply, responseOf } from "./operation.ts";
+import {
+  ackOutput,
+  claimOutput,
+  publicKeyOutput,
+  subscriptionOutput,
+  subscriptionsOutput,
+} from "./output.ts";
+import { notFound, Refusal } from "./refusal.ts";
+import { listedOf, subscriptionOf } from "./view.ts";
+import { webhookUrlFault } from "./webhook.ts";
+
+/** A route with its handler. The handler checks the request itself, because the protocol prescribes the answers. */
+interface Route extends RouteDocs {
+  handle(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise<Response>;
+}
 
 /** The reserved control routes of Durable Streams (§6, §7), below `__ds` at a stream root. */
 export function subscriptionRoutes(routes: Routes, api: Api): void {
   const known = new KnownKeys(api);
-  serveControl(routes, keysRoute, (c) => jwks(c, known));
-  serveControl(routes, revokeKeysRoute, async (c) => {
+  const ofOwners = [listKeys, revokeKeys, put, list, get, remove, link, unlink];
+  for (const { handle, ...route } of [...ofOwners, claim, callback, ack, release]) {
+    describeControl(routes, route);
+    routes.on(route.method, route.path, (c) =>
+      handle(c, api, known).catch((error: unknown) => responseOf(refusalReply(error))),
+    );
+  }
+  routes.descriptions.push(describeWakes);
+}
+
+const root = "/v1/stream/__ds";
+const subscription = `${root}/subscriptions/{id}`;
+
+/** The public keys are open to all, because every webhook needs them (§6.5). */
+const listKeys: Route = {
+  method: "get",
+  path: `${root}/jwks.json`,
+  operationId: "listWebhookKeys",
+  security: [],
+  summary: "The public keys of webhook signatures",
+  description:
+    "A key signs for 90 days. Then the next one is published, and signs a day later. The last one stays published for another day. If a cached set has no key with the `kid` of a signature, fetch it again.",
+  responses: {
+    200: {
+      description: "A JWK set (RFC 7517 §5).",
+      content: { "application/jwk-set+json": { schema: z.object({ keys: z.array(publicKeyOutput) }) } },
+    },
+  },
+  async handle(c, _api, known) {
+    assertConfigured(c.env);
+    const { published: keys } = await known.of(c);
+    // An empty set must not be cached, because the first webhook may be called at any moment.
+    const cacheControl = keys.length === 0 ? "no-store" : "public, max-age=300";
+    const headers = { "Content-Type": "application/jwk-set+json", "Cache-Control": cacheControl };
+    return c.body(JSON.stringify({ keys }), 200, headers);
+  },
+};
+
+const revokeKeys: Route = {
+  method: "delete",
+  path: `${root}/jwks.json`,
+  operationId: "revokeWebhookKeys",
+  security: [{ bearer: ["admin"] }],
+  summary: "Revoke the keys of webhook signatures, after a leak",
+  description: "A new key signs at once, and earlier keys are not published any more.",
+  responses: { 204: { description: "The keys were revoked, or there were none." } },
+  async handle(c, api, known) {
     // The keys sign for all subscriptions of the cluster.
     await authorizeTargets(c, "admin", [""]);
     const response = await operate(c, api, { kind: "revoke-keys" });
     known.forget(c);
     return response;
-  });
-  controlRoutes(routes, api, known);
-  workerRoutes(routes, api, known);
-}
+  },
+};
 
-/**
- * The public keys of webhook signatures (§6.5). They are open to all, because every webhook needs them. An empty set must not
- * be cached, because the first webhook may be called at any moment.
- */
-async function jwks(c: Context<AppEnv>, known: KnownKeys): Promise<Response> {
-  assertConfigured(c.env);
-  const { published: keys } = await known.of(c);
-  const cacheControl = keys.length === 0 ? "no-store" : "public, max-age=300";
-  const headers = { "Content-Type": "application/jwk-set+json", "Cache-Control": cacheControl };
-  return c.body(JSON.stringify({ keys }), 200, headers);
-}
+/** Creates a subscription, unless it exists with this configuration (§6.2). */
+const put: Route = {
+  method: "put",
+  path: subscription,
+  operationId: "putSubscription",
+  security: [{ bearer: ["admin"] }],
+  summary: "Subscribe to streams",
+  description:
+    "Idempotent. A webhook is called (see the webhook `wake`); with the type `pull-wake`, a `#/components/schemas/WakeEvent` is appended to the wake stream, and workers claim. Messages that are appended from now on cause wakes, and with `acks` existing messages do too.",
+  body: subscriptionInput,
+  responses: {
+    200: json(subscriptionOutput, "The subscription exists already, with this configuration."),
+    201: json(subscriptionOutput, "The subscription was created."),
+  },
+  refusals: ["WEBHOOK_URL_REJECTED", "SUBSCRIPTION_ALREADY_EXISTS", "QUOTA_EXCEEDED", "INVALID_OFFSET"],
+  async handle(c, api, known) {
+    // The body of an unauthorized request is not read.
+    const grant = await authorizeTargets(c, "admin", []);
+    const id = idOf(c, grant);
+    const wanted = await jsonBody(c, subscriptionInput);
+    const { configuration, acks } = wanted;
+    const listed = (acks ?? []).map(({ stream }) => stream);
+    await authorizeTargets(c, "admin", [...targetsOf(configuration), ...listed]);
+    const { webhookUrl } = configuration;
+    const fault = webhookUrl === null ? null : webhookUrlFault(webhookUrl, isLocal(c.env));
+    if (fault !== null) throw new Refusal("WEBHOOK_URL_REJECTED", `webhook.url ${fault}`);
+    const { prefix, limits } = grant;
+    const { origin, pathname } = new URL(c.req.url);
+    const streamRoot = origin + pathname.slice(0, pathname.indexOf("/__ds"));
+    const response = await operate(c, api, { kind: "put", id, prefix, limits, streamRoot, ...wanted });
+    // The first subscription makes the first keys.
+    known.forget(c);
+    if (!response.ok) return response;
+    // The subscription may have existed, with streams that other tokens have linked.
+    const made = await response.json<z.infer<typeof subscriptionOutput>>();
+    const streams = made.streams.filter(({ path }) => allows(grant, "read", clusterNameIn(c), path));
+    return Response.json({ ...made, streams }, { status: response.status });
+  },
+};
+
+const list: Route = {
+  method: "get",
+  path: `${root}/subscriptions`,
+  operationId: "listSubscriptions",
+  security: [{ bearer: ["read"] }],
+  summary: "The subscriptions that the token may read",
+  responses: { 200: json(subscriptionsOutput, "The subscriptions by id, without their streams.") },
+  async handle(c, api) {
+    const grant = await authorizeTargets(c, "read", []);
+    const mayRead = (target: string): boolean => allows(grant, "read", clusterNameIn(c), target);
+    const all = (await storeOf(c, api).all(grant.prefix)).map((stored) => stored.subscription);
+    const subscriptions = all.filter((one) => targetsIn(one).every(mayRead)).map(listedOf);
+    return c.json({ subscriptions }, 200, { "Cache-Control": "no-store" });
+  },
+};
+
+/** Shows a subscription (§6.3), from its replicated state. */
+const get: Route = {
+  method: "get",
+  path: subscription,
+  operationId: "getSubscription",
+  security: [{ bearer: ["read"] }],
+  summary: "A subscription, and its cursors",
+  responses: { 200: json(subscriptionOutput, "The subscription.") },
+  refusals: ["SUBSCRIPTION_NOT_FOUND"],
+  async handle(c, api, known) {
+    const id = await authorizeSubscription(c, api, "read");
+    const found = (await storeOf(c, api).get(id))?.subscription;
+    if (found === undefined) throw notFound(id);
+    const [key] = found.configuration.type === "webhook" ? (await known.of(c, 0)).published : [];
+    return c.json(subscriptionOf(found, key?.kid ?? null), 200, { "Cache-Control": "no-store" });
+  },
+};
+
+const remove: Route = {
+  method: "delete",
+  path: subscription,
+  operationId: "deleteSubscription",
+  security: [{ bearer: ["admin"] }],
+  summary: "End a subscription",
+  responses: { 204: { description: "The subscription was ended, or did not exist." } },
+  async handle(c, api) {
+    return operate(c, api, { kind: "delete", id: await authorizeSubscription(c, api, "admin") });
+  },
+};
+
+const link: Route = {
+  method: "post",
+  path: `${subscription}/streams`,
+  operationId: "linkStreams",
+  security: [{ bearer: ["admin"] }],
+  summary: "Link more streams to a subscription, at their ends",
+  body: streamsInput,
+  responses: { 204: { description: "The streams are linked." } },
+  refusals: ["SUBSCRIPTION_NOT_FOUND"],
+  async handle(c, api) {
+    const id = await authorizeSubscription(c, api, "admin");
+    const { streams: paths } = await jsonBody(c, streamsInput);
+    await authorizeTargets(c, "admin", paths);
+    return operate(c, api, { kind: "link", id, paths });
+  },
+};
+
+const unlink: Route = {
+  method: "delete",
+  path: `${subscription}/streams/{path}`,
+  operationId: "unlinkStream",
+  security: [{ bearer: ["admin"] }],
+  summary: "Unlink a stream that was linked by its name",
+  description: "A stream that the pattern matches stays linked.",
+  responses: { 204: { description: "The stream is no longer linked by name." } },
+  refusals: ["SUBSCRIPTION_NOT_FOUND"],
+  async handle(c, api) {
+    const id = await authorizeSubscription(c, api, "admin");
+    return operate(c, api, { kind: "unlink", id, path: parsed(linkedPath, c.req.param("path"), "path") });
+  },
+};
+
+/** A claim needs `append`, like moving a consumer: whoever ends a wake decides that its work is done. */
+const claim: Route = {
+  method: "post",
+  path: `${subscription}/claim`,
+  operationId: "claimWake",
+  security: [{ bearer: ["append"] }],
+  summary: "Take the wake in flight, or a new one, if there is work",
+  body: claimInput,
+  responses: { 200: json(claimOutput, "The worker has the wake.") },
+  refusals: ["SUBSCRIPTION_NOT_FOUND", "ALREADY_CLAIMED", "NO_PENDING_WORK"],
+  async handle(c, api) {
+    const id = await authorizeSubscription(c, api, "append");
+    const { worker } = await jsonBody(c, claimInput);
+    return operate(c, api, { kind: "claim", id, worker });
+  },
+};
+
+const acknowledging = (kind: "callback" | "ack", operationId: string, summary: string): Route => ({
+  method: "post",
+  path: `${subscription}/${kind}`,
+  operationId,
+  security: [{ wake: [] }],
+  summary,
+  body: ackInput,
+  responses: { 200: json(ackOutput, "The cursors have moved.") },
+  refusals: ["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED", "INVALID_OFFSET"],
+  async handle(c, api, known) {
+    const { payer, ...bearer } = await bearerIn(c, api, known);
+    const { wake_id: wakeId, generation, acks, done } = await jsonBody(c, ackInput);
+    const isDone = done ?? false;
+    const progress = { acks: acks ?? [], isDone, isAll: isDone && !acks };
+    return operate(c, api, { kind, ...bearer, ref: { generation, wakeId }, ...progress }, payer);
+  },
+});
+
+const callback = acknowledging("callback", "answerWake", "Acknowledge as the webhook that was called");
+const ack = acknowledging("ack", "acknowledgeWake", "Acknowledge as the worker that has claimed");
+
+const release: Route = {
+  method: "post",
+  path: `${subscription}/release`,
+  operationId: "releaseWake",
+  security: [{ wake: [] }],
+  summary: "Release a claimed wake",
+  body: wakeInput,
+  responses: { 204: { description: "Other workers can claim the work." } },
+  refusals: ["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED"],
+  async handle(c, api, known) {
+    const { payer, ...bearer } = await bearerIn(c, api, known);
+    const { wake_id: wakeId, generation } = await jsonBody(c, wakeInput);
+    return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } }, payer);
+  },
+};

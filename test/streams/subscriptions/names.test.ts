@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { clusterName, consumerName, logName } from "../../../src/http/parameters.ts";
 import { streamPath, subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
-import { claimInput, subscriptionParams } from "../../../src/streams/subscriptions/input.ts";
+import { claimInput, subscriptionId } from "../../../src/streams/subscriptions/input.ts";
 
 const pattern = subscriptionInput.transform(({ configuration }) => configuration.pattern);
 const wakeStream = subscriptionInput.transform(({ configuration }) => configuration.wakeStream);
@@ -11,7 +11,7 @@ const asPattern = (text: string) => ({
 const asWakeStream = (text: string) => ({ type: "pull-wake", pattern: "events/*", wake_stream: text });
 
 describe.each([
-  ["a subscription's id", (text: string) => subscriptionParams.id.safeParse(text)],
+  ["a subscription's id", (text: string) => subscriptionId.safeParse(text)],
   ["a log's name, and a stream's path", (text: string) => logName.safeParse(text)],
   ["a stream that is linked", (text: string) => streamPath.safeParse(text)],
   ["a pattern", (text: string) => pattern.safeParse(asPattern(text))],
@@ -37,7 +37,7 @@ describe.each([
 
 it("a subscription's id may contain dots, and may be three dots", () => {
   for (const id of ["...", ".a", "a.", "..a", "%2e%2e"])
-    expect(subscriptionParams.id.safeParse(id).success).toBe(true);
+    expect(subscriptionId.safeParse(id).success).toBe(true);
 });
 
 it("a worker's name is stored as it was given, or refused", () => {
