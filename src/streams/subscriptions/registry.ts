@@ -162,7 +162,7 @@ export class Registry {
       const known = this.find(id);
       if (known === null) return null;
       const { version } = known.stored;
-      if ((await this.#guarded(() => this.#store.delete(id, version))) !== null) this.#forget(known);
+      if ((await this.#guarded(() => this.#store.put(id, null, version))) !== null) this.#forget(known);
       else await this.#reload(id);
       this.#note();
       return this.find(id) && "conflict";
@@ -201,7 +201,7 @@ export class Registry {
 
   #put(subscription: Subscription, version: number): Promise<number | null> {
     this.#unwritten.add(subscription);
-    const written = this.#guarded(() => this.#store.put(subscription, version));
+    const written = this.#guarded(() => this.#store.put(subscription.id, subscription, version));
     return written.finally(() => this.#unwritten.delete(subscription));
   }
 

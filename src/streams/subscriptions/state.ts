@@ -101,7 +101,7 @@ export interface WakeRef {
 export const newWakeId = (): string => `w_${crypto.randomUUID()}`;
 
 /**
- * Encodes a subscription as a map, so that a later version can add fields. A random id follows, because `Documents.put` needs
+ * Encodes a subscription as a map, so that a later version can add fields. A random id follows, because `Store.put` needs
  * each value to be unique.
  */
 export function encodeSubscription(subscription: Subscription): Uint8Array {

@@ -17,76 +17,43 @@ export interface Stored {
   readonly version: number;
 }
 
-/** The subscriptions of one cluster, as documents. */
-export class Store {
-  readonly #documents: Documents;
-
-  constructor(backing: Backing) {
-    this.#documents = new Documents(backing);
-  }
-
-  /** The subscriptions whose ids begin with `prefix`, by id. */
-  async all(prefix = ""): Promise<readonly Stored[]> {
-    return (await this.#documents.all(SUBSCRIPTION_PREFIX + prefix)).map(toStored);
-  }
-
-  async get(id: string): Promise<Stored | null> {
-    const document = await this.#documents.get(keyOf(id));
-    return document === null ? null : toStored(document);
-  }
-
-  /** As `Documents.put`. */
-  put(subscription: Subscription, expectedVersion: number): Promise<number | null> {
-    return this.#documents.put(keyOf(subscription.id), encodeSubscription(subscription), expectedVersion);
-  }
-
-  /** As `Documents.put`. */
-  delete(id: string, expectedVersion: number): Promise<number | null> {
-    return this.#documents.put(keyOf(id), null, expectedVersion);
-  }
-}
-
-function toStored({ value, version }: Document): Stored {
-  return { subscription: decodeSubscription(value), version };
-}
-
-const keyOf = (id: string): string => SUBSCRIPTION_PREFIX + id;
-
 /** The most documents in one answer. Each may have the size of an entry. */
 const pageMax = 16;
 
 /** How often a write is tried again if its answer was lost. */
 const againMax = 3;
 
-/** The replicated documents behind the subscriptions of one cluster. */
-export class Documents {
+/** The subscriptions of one cluster, as replicated documents. */
+export class Store {
   readonly #backing: Backing;
 
   constructor(backing: Backing) {
     this.#backing = backing;
   }
 
-  async get(key: string): Promise<Document | null> {
-    const [first] = await this.#page(key, null, 1);
-    return first?.key === key ? first : null;
+  async get(id: string): Promise<Stored | null> {
+    const document = await this.#document(keyOf(id));
+    return document && toStored(document);
   }
 
-  /** All documents whose keys have this prefix, in their order. */
-  async all(prefix: string): Promise<readonly Document[]> {
+  /** The subscriptions whose ids begin with `prefix`, by id. */
+  async all(prefix = ""): Promise<readonly Stored[]> {
     const found: Document[] = [];
     for (;;) {
-      const page = await this.#page(prefix, found.at(-1)?.key ?? null, pageMax);
+      const page = await this.#page(keyOf(prefix), found.at(-1)?.key ?? null, pageMax);
       found.push(...page);
-      if (page.length < pageMax) return found;
+      if (page.length < pageMax) return found.map(toStored);
     }
   }
 
   /**
-   * Sets a document, or removes it with null, if its version is the expected one (0: there is none). Returns its new version, 0
-   * if it is removed; null if another writer was faster. Each value must be unique: if the answer is lost, the stored value shows
-   * whether the write happened. Throws the problem `outcome-unknown` if it can't tell.
+   * Stores a subscription, or removes it with null, if its version is the expected one (0: there is none). Returns its new
+   * version, 0 if it is removed; null if another writer was faster. If the answer is lost, the stored value shows whether the
+   * write happened. Throws the problem `outcome-unknown` if it can't tell.
    */
-  async put(key: string, value: Uint8Array | null, expectedVersion: number): Promise<number | null> {
+  async put(id: string, subscription: Subscription | null, expectedVersion: number): Promise<number | null> {
+    const value = subscription && encodeSubscription(subscription);
+    const key = keyOf(id);
     const command = { kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
     const outcome = await this.#write(command);
     return outcome === "unknown" ? this.#putAgain(command) : versionIn(outcome);
@@ -128,9 +95,14 @@ export class Documents {
 
   /** The result for `put` if this value was written before; null if this value is not stored. */
   async #found({ key, value }: DocumentCommand): Promise<number | null> {
-    const document = await this.get(key);
+    const document = await this.#document(key);
     if (document === null || value === null) return document === value ? 0 : null;
     return isEqual(document.value, value) ? document.version : null;
+  }
+
+  async #document(key: string): Promise<Document | null> {
+    const [first] = await this.#page(key, null, 1);
+    return first?.key === key ? first : null;
   }
 
   async #page(prefix: string, after: string | null, limit: number): Promise<readonly Document[]> {
@@ -138,6 +110,12 @@ export class Documents {
     const result = await this.#backing.query(query);
     return result.kind === "documents" ? result.documents : [];
   }
+}
+
+const keyOf = (id: string): string => SUBSCRIPTION_PREFIX + id;
+
+function toStored({ value, version }: Document): Stored {
+  return { subscription: decodeSubscription(value), version };
 }
 
 /** The result of a write, as `put` returns it. */
