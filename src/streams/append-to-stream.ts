@@ -4,16 +4,15 @@ import type { AppEnv } from "../http/env.ts";
 import { problemContent } from "../http/openapi.ts";
 import { producerHeaders, producerOf } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
-import { invalidRequest, validatedHeaders } from "../http/validation.ts";
+import { validatedHeaders } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { WRITER_SEQ_LENGTH_MAX } from "../log/limits.ts";
 import { appendCommand } from "../log/state.ts";
-import type { Batch, ProducerTuple } from "../log/types.ts";
 import { type Api, carryOut } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
 import { contentTypeOf, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
-import { type Route, streamName, visitStreams, writeRefusal } from "./request.ts";
+import { invalidHeader, type Route, streamName, visitStreams, writeRefusal } from "./request.ts";
 
 const appendHeaders = z.object({
   "stream-seq": z
@@ -69,13 +68,17 @@ export async function append(c: Context<AppEnv>, api: Api): Promise<Response> {
   const producer = producerOf(headers);
   const body = await readMessages(c.req.raw);
   const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
+  // An empty body has no type.
   if (body.length === 0) {
-    // An empty body has no type.
-    if (closes) return close(c, api, name, producer);
-    throw new Problem("invalid-body", "The body is empty.");
+    if (!closes) throw new Problem("invalid-body", "The body is empty.");
+    const close = { kind: "close", name, producer } as const;
+    const { tail, state } = await carryOut(await visitStreams(c, api), close, writeRefusal);
+    return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
   }
   const contentType = contentTypeOf(c.req.raw.headers);
-  const batch = batchOf(body, contentType);
+  if (contentType === null) throw invalidHeader("Content-Type", "is needed with a body");
+  const batch = toBatch(toRecords(body, contentType));
+  if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
   const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
   const { call, cluster } = await visitStreams(c, api);
   const outcome = await api.router.command(call, cluster, command);
@@ -86,24 +89,4 @@ export async function append(c: Context<AppEnv>, api: Api): Promise<Response> {
   // The status tells a producer whether its batch was new.
   const status = producer !== null && outcome.kind === "appended" && !outcome.duplicate ? 200 : 204;
   return c.body(null, status, { ...endHeaders(tail, closed), ...progressHeaders(producer, producerSeq) });
-}
-
-function batchOf(body: Uint8Array, contentType: string | null): Batch {
-  if (contentType === null) {
-    throw invalidRequest("header", [{ path: ["Content-Type"], message: "is needed with a body" }]);
-  }
-  const batch = toBatch(toRecords(body, contentType));
-  if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
-  return batch;
-}
-
-async function close(
-  c: Context<AppEnv>,
-  api: Api,
-  name: string,
-  producer: ProducerTuple | null,
-): Promise<Response> {
-  const command = { kind: "close", name, producer } as const;
-  const { tail, state } = await carryOut(await visitStreams(c, api), command, writeRefusal);
-  return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
 }

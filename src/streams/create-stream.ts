@@ -6,20 +6,20 @@ import { naturalParameter } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { bytesRecord } from "../http/records-in/record-input.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
-import { invalidRequest, validatedHeaders } from "../http/validation.ts";
+import { validatedHeaders } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../log/limits.ts";
 import type { LogRecord } from "../log/records.ts";
 import { createCommand, plainSettings } from "../log/state.ts";
-import type { CreateCommand, ForkRequest, LogState } from "../log/types.ts";
+import type { CreateCommand, LogState } from "../log/types.ts";
 import { type Api, ask, carryOut, newest, type Visit } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, parseOffset } from "./headers.ts";
 import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
 import {
   creationRefusal,
-  linearizable,
+  invalidHeader,
   type Route,
   sourceName,
   streamName,
@@ -86,15 +86,19 @@ export async function create(c: Context<AppEnv>, api: Api): Promise<Response> {
   const headers = validatedHeaders(c, createHeaders);
   const expiry = expiryOf(headers);
   const wish = forkWishOf(headers, (path) => sourceName(c, path));
-  const contentType = contentTypeOf(c.req.raw.headers);
+  const given = contentTypeOf(c.req.raw.headers);
   if (wish !== null) assertMayFork(c, grant, wish.sourceName);
   const body = await readMessages(c.req.raw);
   const visit = await visitStreams(c, api);
-  const { records, fork, ...begun } =
-    wish === null ? plain(contentType ?? DEFAULT_TYPE, body) : await forked(visit, contentType, wish, body);
-  const settings = { ...plainSettings, ...expiry, contentType: begun.contentType };
+  // If a fork has no source, the leader reports that.
+  const source = given === null && wish !== null ? await stateOf(visit, wish.sourceName) : null;
+  const contentType = given ?? (wish === null ? DEFAULT_TYPE : (source?.contentType ?? null));
+  const records = toRecords(body, contentType);
+  const { fork, first } = wish === null ? { fork: null, first: [] } : await forked(visit, contentType, wish);
+  const settings = { ...plainSettings, ...expiry, contentType };
   const { "stream-closed": closed } = headers;
-  const command = createCommand(name, { settings, fork, closed, batch: toBatch(records), existing: "match" });
+  const batch = toBatch([...first, ...records]);
+  const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
   const { fresh, tail, state } = await carryOut(visit, command, creationRefusal).catch((error: unknown) =>
     explainExisting(visit, command, error),
   );
@@ -109,7 +113,7 @@ export async function create(c: Context<AppEnv>, api: Api): Promise<Response> {
 export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | "expiresAt"> {
   const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
   if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
-  throw invalidRequest("header", [{ path: ["stream-ttl"], message: "excludes Stream-Expires-At: give one" }]);
+  throw invalidHeader("stream-ttl", "excludes Stream-Expires-At: give one");
 }
 
 /** The source of a fork. Without an anchor, the fork has all of the source. */
@@ -136,19 +140,7 @@ export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => str
   if (from !== undefined) return { sourceName: nameOf(from), ...place };
   if (anchor === undefined && subOffset === undefined) return null;
   const path = anchor === undefined ? "stream-fork-sub-offset" : "stream-fork-offset";
-  throw invalidRequest("header", [{ path: [path], message: "needs Stream-Forked-From" }]);
-}
-
-/** The beginning of a new stream. */
-interface Beginning {
-  /** Null: the source's type. */
-  readonly contentType: string | null;
-  readonly records: readonly LogRecord[];
-  readonly fork: ForkRequest | null;
-}
-
-function plain(contentType: string, body: Uint8Array): Beginning {
-  return { contentType, records: toRecords(body, contentType), fork: null };
+  throw invalidHeader(path, "needs Stream-Forked-From");
 }
 
 /** A position beyond the end of any source. The leader refuses it, so all refusals come from one place and in one order. */
@@ -158,54 +150,30 @@ const nowhere = Number.MAX_SAFE_INTEGER;
  * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the source's records
  * up to there. For bytes, the sub-offset lies within a record, and the bytes before it become the fork's own first record.
  */
-async function forked(
-  visit: Visit,
-  given: string | null,
-  wish: ForkWish,
-  body: Uint8Array,
-): Promise<Beginning> {
-  const contentType = given ?? (await typeOf(visit, wish.sourceName));
-  const records = toRecords(body, contentType);
-  const { sourceName, anchor, byte } = wish;
+async function forked(visit: Visit, contentType: string | null, { byte, ...wish }: ForkWish) {
+  const { sourceName, anchor } = wish;
+  const subOffset = wish.subOffset + byte;
+  const cut = (at: number | null, ...first: LogRecord[]) => ({ fork: { ...wish, subOffset, at }, first });
+  if (subOffset === 0) return cut(null);
+  if (anchor === null) return cut(nowhere);
   // JSON has no offsets within a record, because its sub-offset counts messages.
-  const isNowhere = byte > 0 && contentType === JSON_TYPE;
-  const place = { sourceName, anchor, subOffset: wish.subOffset + byte };
-  const { at, first } = isNowhere ? cutNowhere : await cutOf(visit, contentType, place);
-  return { contentType, records: first === null ? records : [first, ...records], fork: { ...place, at } };
-}
-
-/** Where a fork's own records begin, and the part of a source's record that becomes the first of them. */
-interface Cut {
-  readonly at: number | null;
-  readonly first: LogRecord | null;
-}
-
-const cutNowhere: Cut = { at: nowhere, first: null };
-
-async function cutOf(
-  visit: Visit,
-  contentType: string | null,
-  { sourceName, anchor, subOffset }: Omit<ForkRequest, "at">,
-): Promise<Cut> {
-  if (subOffset === 0) return { at: null, first: null };
-  if (anchor === null) return cutNowhere;
-  if (contentType === JSON_TYPE) return { at: Math.min(nowhere, anchor + subOffset), first: null };
+  if (contentType === JSON_TYPE) return cut(byte > 0 ? nowhere : Math.min(nowhere, anchor + subOffset));
   const record = await recordAt(visit, sourceName, anchor);
-  if (record === null || record.length < subOffset) return cutNowhere;
-  return { at: anchor, first: bytesRecord(record.subarray(0, subOffset)) };
+  if (record === null || record.length < subOffset) return cut(nowhere);
+  return cut(anchor, bytesRecord(record.subarray(0, subOffset)));
 }
 
-/** The source's media type; null if there is no source, which the leader then reports. */
-async function typeOf(visit: Visit, name: string): Promise<string | null> {
-  const { result } = await ask(visit, { kind: "describe", name }, linearizable);
-  return result.kind === "description" ? result.state.contentType : null;
+/** The state of a stream; null if there is no such stream. */
+async function stateOf(visit: Visit, name: string): Promise<LogState | null> {
+  const { result } = await ask(visit, { kind: "describe", name }, newest);
+  return result.kind === "description" ? result.state : null;
 }
 
 /** The bytes of a record of the source; null if it has no record there. */
 async function recordAt(visit: Visit, name: string, seq: number): Promise<Uint8Array | null> {
   const limits = { until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 };
   const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
-  const { result } = await ask(visit, query, linearizable);
+  const { result } = await ask(visit, query, newest);
   if (result.kind !== "page" || result.from !== seq) return null;
   const [placed] = recordsOf(result);
   return placed?.record.value ?? null;
@@ -215,9 +183,9 @@ async function recordAt(visit: Visit, name: string, seq: number): Promise<Uint8A
 async function explainExisting(visit: Visit, command: CreateCommand, error: unknown): Promise<never> {
   if (!(error instanceof Problem) || error.kind !== "log-exists") throw error;
   // The problem stays as it is if no answer comes, or if the stream is deleted and only kept for its forks.
-  const found = await ask(visit, { kind: "describe", name: command.name }, newest).catch(() => null);
-  if (found === null || !("state" in found.result)) throw error;
-  const differing = differences(command, found.result.state);
+  const state = await stateOf(visit, command.name).catch(() => null);
+  if (state === null) throw error;
+  const differing = differences(command, state);
   const detail = `The stream ${command.name} exists with other settings: ${differing.join("; ")}.`;
   throw new Problem(error.kind, detail, error.options);
 }

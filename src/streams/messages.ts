@@ -13,12 +13,12 @@ import { isMediaType, parseMediaType } from "../http/media-type.ts";
 import { Problem } from "../http/problem.ts";
 import { JSON_BODY_BYTES_MAX } from "../http/records-in/append-body.ts";
 import { bytesRecord, invalidRecord } from "../http/records-in/record-input.ts";
-import { invalidRequest } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../log/limits.ts";
 import { encodeRecords, type LogRecord } from "../log/records.ts";
 import type { Batch } from "../log/types.ts";
+import { invalidHeader } from "./request.ts";
 
 /** The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry. */
 export const MESSAGES_MAX = 50_000;
@@ -85,27 +85,17 @@ export function contentTypeOf(headers: Headers): string | null {
   if (header === null) return null;
   const { essence } = parseMediaType(header);
   if (isMediaType(essence)) return essence;
-  throw invalidRequest("header", [{ path: ["Content-Type"], message: "must be a media type" }]);
+  throw invalidHeader("Content-Type", "must be a media type");
 }
 
-/** Messages in the bodies of requests and answers (§9). */
+/** The content of a body (§9): JSON of this schema, or bytes. */
+const bodyOf = (schema: z.ZodType, ofJson: string, ofBytes: string) => ({
+  "application/json": { schema: schema.openapi({ description: ofJson, example: [{ id: 1 }] }) },
+  "*/*": { schema: { type: "string" as const, format: "binary", description: ofBytes } },
+});
+
+/** Messages in the bodies of requests and answers. */
 export const messageDocs = {
-  given: {
-    "application/json": {
-      schema: z.unknown().openapi({ description: "One message, or an array of them.", example: [{ id: 1 }] }),
-    },
-    "*/*": { schema: { type: "string" as const, format: "binary", description: "Any other type: bytes." } },
-  },
-  taken: {
-    "application/json": {
-      schema: z.array(z.unknown()).openapi({ description: "The messages.", example: [{ id: 1 }] }),
-    },
-    "*/*": {
-      schema: {
-        type: "string" as const,
-        format: "binary",
-        description: "The bytes of a stream of any other type.",
-      },
-    },
-  },
+  given: bodyOf(z.unknown(), "One message, or an array of them.", "Any other type: bytes."),
+  taken: bodyOf(z.array(z.unknown()), "The messages.", "The bytes of a stream of any other type."),
 };

@@ -10,7 +10,7 @@ import * as z from "../http/zod.ts";
 import type { LogState } from "../log/types.ts";
 import { type Api, describeLog } from "../routing/visit.ts";
 import type { Page } from "../transport/protocol.ts";
-import { headersTold } from "./header-docs.ts";
+import { headersTold, text } from "./header-docs.ts";
 import { endHeaders, parseOffset } from "./headers.ts";
 import { CURSOR_MAX, type Live, longPoll, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
@@ -57,7 +57,7 @@ export const readRoute: Route = {
       description: "The current messages, or the next ones.",
       headers: {
         ...headersTold(...place, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
-        "Cache-Control": { description: "How long it may be cached.", schema: { type: "string" } },
+        "Cache-Control": text("How long it may be cached."),
       },
       content: {
         ...messageDocs.taken,

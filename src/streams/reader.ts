@@ -35,18 +35,12 @@ export interface Start {
  * no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
  */
 export async function firstPage(reader: PageReader, start: Start): Promise<Page> {
-  const page = await pageAt(reader, start.from);
+  const { page } = await reader.page(start.from, 0).catch((error: unknown) => {
+    const isBeyond = error instanceof Problem && error.kind === "beyond-tail";
+    throw isBeyond ? invalidOffset("is beyond the stream's end") : error;
+  });
   if (start.byte === 0 || isPlaceOfEvents(page, start.byte)) return page;
   throw invalidOffset("must be -1, now, or an offset of this server");
-}
-
-async function pageAt(reader: PageReader, from: PageStart): Promise<Page> {
-  try {
-    return (await reader.page(from, 0)).page;
-  } catch (error) {
-    if (!(error instanceof Problem && error.kind === "beyond-tail")) throw error;
-    throw invalidOffset("is beyond the stream's end");
-  }
 }
 
 /** Whether text events can have ended at this byte of the first record, in this stream or in the source of a fork. */
