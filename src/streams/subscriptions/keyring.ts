@@ -1,4 +1,5 @@
-import { encodeBase64Url } from "hono/utils/encode";
+import { encode as base64url } from "jose/base64url";
+import { calculateJwkThumbprint } from "jose/jwk/thumbprint";
 import type * as z from "../../http/zod.ts";
 import type { publicKeyOutput } from "./output.ts";
 import type { RegistryParts } from "./registry.ts";
@@ -147,7 +148,7 @@ export async function newKey(): Promise<PrivateKey> {
 }
 
 export function newSecret(): string {
-  return unpadded(crypto.getRandomValues(new Uint8Array(secretBytes)).buffer);
+  return base64url(crypto.getRandomValues(new Uint8Array(secretBytes)));
 }
 
 function publicPart({ kty, crv, x }: PublicKey): PublicKey {
@@ -156,8 +157,7 @@ function publicPart({ kty, crv, x }: PublicKey): PublicKey {
 
 /** Imports a key for signing. */
 export async function signingKeyOf(key: PrivateKey): Promise<SigningKey> {
-  const { kty, crv, x, d } = key;
-  const privateKey = await crypto.subtle.importKey("jwk", { kty, crv, x, d }, algorithm, false, ["sign"]);
+  const privateKey = await crypto.subtle.importKey("jwk", key, algorithm, false, ["sign"]);
   return { kid: await keyId(key), privateKey };
 }
 
@@ -171,13 +171,8 @@ export async function signature({ kid, privateKey }: SigningKey, body: string, n
   const timestamp = Math.floor(now / 1_000);
   const signed = utf8.encode(`${timestamp}.${body}`);
   const bytes = await crypto.subtle.sign(algorithm, privateKey, signed);
-  return `t=${timestamp},kid=${kid},ed25519=${unpadded(bytes)}`;
+  return `t=${timestamp},kid=${kid},ed25519=${base64url(new Uint8Array(bytes))}`;
 }
 
 /** The thumbprint of a key (RFC 7638 §3), as an id. */
-async function keyId({ crv, kty, x }: PublicKey): Promise<string> {
-  const canonical = JSON.stringify({ crv, kty, x });
-  return `ds_${unpadded(await crypto.subtle.digest("SHA-256", utf8.encode(canonical)))}`;
-}
-
-const unpadded = (bytes: ArrayBufferLike): string => encodeBase64Url(bytes).replace(/=+$/, "");
+const keyId = async (key: PublicKey): Promise<string> => `ds_${await calculateJwkThumbprint(key)}`;

@@ -27,14 +27,9 @@ export function subscriptionOf(
     wake_stream: wakeStream,
     lease_ttl_ms: leaseTtlMs,
     created_at: new Date(createdAt).toISOString(),
-    status: statusOf(retry),
+    status: isStopped(retry) ? "stopped" : retry === null ? "active" : "failed",
     description,
   };
-}
-
-function statusOf(retry: Subscription["retry"]): z.infer<typeof subscriptionOutput>["status"] {
-  if (retry === null) return "active";
-  return isStopped(retry) ? "stopped" : "failed";
 }
 
 /** A subscription, as it is listed. */
@@ -43,11 +38,6 @@ export function listedOf(
 ): z.infer<typeof subscriptionsOutput>["subscriptions"][number] {
   const { subscription_id: _, streams, ...listed } = subscriptionOf(subscription, null);
   return listed;
-}
-
-/** The URL below which workers reach a subscription. */
-export function subscriptionUrl({ streamRoot, id }: Subscription): string {
-  return `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}`;
 }
 
 /** The streams with their current tails. For a deleted stream, the cursor is given as the tail. */

@@ -5,7 +5,7 @@ import { inTime } from "../../transport/time.ts";
 import { type SigningKey, signature } from "./keyring.ts";
 import type { notificationOutput } from "./output.ts";
 import type { Subscription } from "./state.ts";
-import { subscriptionUrl, wokenStreams } from "./view.ts";
+import { wokenStreams } from "./view.ts";
 
 /** `taken`: the webhook answers later, by the callback. `done`: it has processed everything that was reported. */
 export type DeliveryResult = "taken" | "done" | "failed";
@@ -53,7 +53,7 @@ function notification(
   webhookUrl: string,
   token: string,
 ): z.infer<typeof notificationOutput> {
-  const { id, generation, wake } = subscription;
+  const { id, generation, wake, streamRoot } = subscription;
   if (wake === null) throw new Error("there is no wake to report");
   return {
     subscription_id: id,
@@ -61,7 +61,7 @@ function notification(
     generation,
     streams: wokenStreams(subscription),
     webhook_url: webhookUrl,
-    callback_url: `${subscriptionUrl(subscription)}/callback`,
+    callback_url: `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}/callback`,
     callback_token: token,
   };
 }
@@ -71,8 +71,7 @@ async function saysDone(response: Response): Promise<boolean> {
   const text = await boundedText(response, answerBytesMax);
   if (text === null) return false;
   try {
-    const answer: unknown = JSON.parse(text);
-    return typeof answer === "object" && answer !== null && "done" in answer && answer.done === true;
+    return JSON.parse(text)?.done === true;
   } catch {
     return false;
   }
