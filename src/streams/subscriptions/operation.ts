@@ -2,7 +2,7 @@ import type * as z from "../../http/zod.ts";
 import type { Limits } from "../../log/documents.ts";
 import type { refusalOutput } from "./output.ts";
 import { Refusal, refusalStatus } from "./refusal.ts";
-import type { Ack, SubscriptionConfiguration, WakeRef } from "./state.ts";
+import type { Ack, Subscription, WakeRef } from "./state.ts";
 import type { Progress } from "./worker-transitions.ts";
 
 /** A request to the subscriptions of a cluster, after validation and authorization. */
@@ -38,14 +38,10 @@ export function isChange(operation: Operation): operation is Change {
 }
 
 /** Creates a subscription, unless there is one with its id. */
-export interface Creation {
+export interface Creation extends Pick<Subscription, "id" | "prefix" | "configuration" | "streamRoot"> {
   readonly kind: "put";
-  readonly id: string;
-  readonly prefix: string;
   /** The limits in the token of its creator. */
   readonly limits?: Limits | undefined;
-  readonly configuration: SubscriptionConfiguration;
-  readonly streamRoot: string;
   /**
    * What is processed already; all other records are pending. Null or absent: the subscription begins at the ends of its streams.
    */

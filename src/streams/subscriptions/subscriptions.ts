@@ -3,7 +3,7 @@ import { delivererPaths } from "../../transport/deliverer.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
 import { byTimer } from "../../transport/time.ts";
 import { Deliveries, isOfDeletedCluster } from "./deliveries.ts";
-import { type CallerKeys, Keyring } from "./keyring.ts";
+import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
 import {
   type Change,
@@ -91,7 +91,7 @@ export class Subscriptions {
     );
   }
 
-  /** Serves a request of a node or a Worker. */
+  /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */
   async serve(request: Request): Promise<Response> {
     switch (new URL(request.url).pathname) {
       case delivererPaths.news:
@@ -102,24 +102,14 @@ export class Subscriptions {
       case delivererPaths.clock:
         return Response.json(this.#around.now());
       case delivererPaths.keys:
-        return Response.json(await this.callerKeys());
+        return Response.json(await this.#keys.ofCallers());
       case delivererPaths.delays:
-        return new Response(this.delays);
+        return new Response(this.#registry.delays);
       case delivererPaths.owners:
         return new Response(this.#registry.owners);
       default:
         return new Response(null, { status: 404 });
     }
-  }
-
-  /** `SubscriptionDelays` as JSON. Reading them wakes no node. */
-  get delays(): string {
-    return this.#registry.delays;
-  }
-
-  /** The keys that check calls. Reading them wakes no node. */
-  callerKeys(): Promise<CallerKeys> {
-    return this.#keys.ofCallers();
   }
 
   /** Throws the problems of `Router`, `overtaken` and `too-many-requests`. */

@@ -67,7 +67,7 @@ describe("a wake event", () => {
   });
 
   it("is noted for the metrics while no worker claims it, also if the object is lost", async () => {
-    const waiting = () => JSON.parse(stage.subscriptions.delays).waiting;
+    const waiting = () => JSON.parse(stage.delays).waiting;
     expect(waiting()).toEqual({ count: 0, longest: {} });
     const since = stage.now;
     await stage.append("events/a");

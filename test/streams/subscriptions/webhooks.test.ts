@@ -1,8 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
 import { formatOffset } from "../../../src/streams/headers.ts";
-import { KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../../src/streams/subscriptions/keyring.ts";
+import { type CallerKeys, KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../../src/streams/subscriptions/keyring.ts";
 import type { OperationReply } from "../../../src/streams/subscriptions/operation.ts";
+import { delivererPaths } from "../../../src/transport/deliverer.ts";
 import { done, type Notification, Receiver } from "./receiver.ts";
 import { STREAM_ROOT, Stage } from "./stage.ts";
 
@@ -314,7 +315,9 @@ it("a webhook is called with a signature that the published keys verify, also du
     const { headers, raw } = await stage.until(() => receiver.call(at));
     const [, t, kid = "", base64 = ""] =
       /^t=(\d+),kid=([^,]+),ed25519=(.+)$/.exec(String(headers["webhook-signature"])) ?? [];
-    const jwk = (await stage.subscriptions.callerKeys()).published.find((key) => key.kid === kid);
+    const keys = await stage.subscriptions.serve(new Request(`https://deliverer${delivererPaths.keys}`));
+    const { published } = await keys.json<CallerKeys>();
+    const jwk = published.find((key) => key.kid === kid);
     const { kty = "", crv = "", x = "" } = jwk ?? {};
     const key = await crypto.subtle.importKey("jwk", { kty, crv, x }, { name: "Ed25519" }, false, ["verify"]);
     const signed = new TextEncoder().encode(`${t}.${raw}`);
