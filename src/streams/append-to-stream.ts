@@ -20,7 +20,7 @@ const appendHeaders = z.object({
     .regex(/^[ -~]+$/, "must be printable ASCII")
     .max(WRITER_SEQ_LENGTH_MAX)
     .optional()
-    .openapi({ description: "Must be greater than in every earlier append, compared as text." }),
+    .describe("Must be greater than in every earlier append, compared as text."),
   "stream-closed": closingHeader,
   ...producerHeaders,
 });

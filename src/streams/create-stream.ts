@@ -37,22 +37,23 @@ const offset = z.string().transform((token, context) => {
 export const createHeaders = z.object({
   "stream-ttl": naturalParameter(0, TTL_SECONDS_MAX)
     .optional()
-    .openapi({ description: "The stream expires when it was not used for this long, s." }),
+    .describe("The stream expires when it was not used for this long, s."),
   "stream-expires-at": z.iso
     .datetime({ offset: true, message: "must be an RFC 3339 timestamp" })
     .transform((text) => Math.min(Math.max(0, Date.parse(text)), EXPIRES_AT_MAX))
     .optional()
-    .openapi({ description: "When the stream expires. Not together with `Stream-TTL`." }),
+    .describe("When the stream expires. Not together with `Stream-TTL`."),
   "stream-closed": closingHeader,
-  "stream-forked-from": z.string().optional().openapi({
-    description: "The source of a fork: the path of another stream of this cluster on this server.",
-  }),
+  "stream-forked-from": z
+    .string()
+    .optional()
+    .describe("The source of a fork: the path of another stream of this cluster on this server."),
   "stream-fork-offset": offset
     .optional()
-    .openapi({ description: "Where in its source the fork begins; by default at the source's end." }),
+    .describe("Where in its source the fork begins; by default at the source's end."),
   "stream-fork-sub-offset": naturalParameter()
     .optional()
-    .openapi({ description: "How many messages, or bytes, after `Stream-Fork-Offset` the fork begins." }),
+    .describe("How many messages, or bytes, after `Stream-Fork-Offset` the fork begins."),
 });
 
 type CreateHeaders = z.infer<typeof createHeaders>;

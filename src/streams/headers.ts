@@ -6,7 +6,7 @@ export const closingHeader = z
   .string()
   .optional()
   .transform((value) => value?.toLowerCase() === "true")
-  .openapi({ description: "`true`: this request closes the stream. That can't be undone." });
+  .describe("`true`: this request closes the stream. That can't be undone.");
 
 /** The end of a stream or of a page, and whether the stream is closed there. */
 export function endHeaders(next: number, closed: boolean): Record<string, string> {

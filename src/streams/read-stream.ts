@@ -31,16 +31,14 @@ const offset = z.string().transform((token, context): Start => {
 
 const readQuery = z.object({
   ...accessTokenQuery,
-  offset: offset.optional().openapi({
-    description: "Where to begin: `-1` (the first message), `now` (the next one), or a `Stream-Next-Offset`.",
-  }),
-  live: z.enum(["long-poll", "sse"]).optional().openapi({
-    description:
-      "Follow the stream: wait for new messages, or get them as server-sent events. Needs `offset`.",
-  }),
-  cursor: naturalParameter(0, CURSOR_MAX)
+  offset: offset
     .optional()
-    .openapi({ description: "The `Stream-Cursor` of the previous answer." }),
+    .describe("Where to begin: `-1` (the first message), `now` (the next one), or a `Stream-Next-Offset`."),
+  live: z
+    .enum(["long-poll", "sse"])
+    .optional()
+    .describe("Follow the stream: wait for new messages, or get them as server-sent events. Needs `offset`."),
+  cursor: naturalParameter(0, CURSOR_MAX).optional().describe("The `Stream-Cursor` of the previous answer."),
 });
 
 const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;

@@ -14,11 +14,8 @@ const [lineFeed, carriageReturn, space] = [0x0a, 0x0d, 0x20];
 /** The data of an event `control`: where to continue. */
 export const controlOutput = z
   .object({
-    streamNextOffset: z.string().openapi({ description: "Where to continue: after all data so far." }),
-    streamCursor: z
-      .string()
-      .optional()
-      .openapi({ description: "For `cursor`, unless the stream is closed." }),
+    streamNextOffset: z.string().describe("Where to continue: after all data so far."),
+    streamCursor: z.string().optional().describe("For `cursor`, unless the stream is closed."),
     streamClosed: z.literal(true).optional(),
     upToDate: z.literal(true).optional(),
   })

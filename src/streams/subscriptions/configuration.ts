@@ -3,7 +3,7 @@ import { logName } from "../../http/parameters.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { formatOffset } from "../headers.ts";
-import type { Ack, SubscriptionConfiguration } from "./state.ts";
+import type { SubscriptionConfiguration } from "./state.ts";
 
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };
 const descriptionLengthMax = 1_024;
@@ -46,14 +46,8 @@ const ack = z.object({
   offset: z
     .string()
     .transform((offset) => (offset === "-1" ? formatOffset(0) : offset))
-    .openapi({ description: "Where reading begins; `-1` is the beginning of the stream." }),
+    .describe("Where reading begins; `-1` is the beginning of the stream."),
 });
-
-interface SubscriptionWanted {
-  readonly configuration: SubscriptionConfiguration;
-  /** See `Creation.acks`. */
-  readonly acks: readonly Ack[] | null;
-}
 
 /**
  * The body that creates a subscription (Durable Streams §6.2). Fields that its type does not use are dropped. `acks` is an
@@ -61,61 +55,48 @@ interface SubscriptionWanted {
  */
 export const subscriptionInput = z
   .object({
-    type: z
-      .enum(["webhook", "pull-wake"])
-      .openapi({ description: "Whether a webhook is called, or workers claim." }),
+    type: z.enum(["webhook", "pull-wake"]).describe("Whether a webhook is called, or workers claim."),
     pattern: pattern.nullish(),
-    streams: z.array(streamPath).max(LINKS_MAX).nullish().openapi({ description: "Streams by their paths." }),
-    webhook: z
-      .object({ url: z.string() })
+    streams: z.array(streamPath).max(LINKS_MAX).nullish().describe("Streams by their paths."),
+    webhook: z.object({ url: z.string() }).nullish().describe("For the type `webhook`: the webhook to call."),
+    wake_stream: streamPath
       .nullish()
-      .openapi({ description: "For the type `webhook`: the webhook to call." }),
-    wake_stream: streamPath.nullish().openapi({
-      description: "For the type `pull-wake`: a stream of JSON, to which wakes are appended.",
-    }),
+      .describe("For the type `pull-wake`: a stream of JSON, to which wakes are appended."),
     lease_ttl_ms: z
       .int()
       .min(leaseTtlMs.min)
       .max(leaseTtlMs.max)
       .nullish()
-      .openapi({ description: `How long a wake is leased, ms; ${leaseTtlMs.default} by default.` }),
+      .describe(`How long a wake is leased, ms; ${leaseTtlMs.default} by default.`),
     description: z
       .string()
       .max(descriptionLengthMax)
       .refine((text) => text.isWellFormed(), "must be Unicode")
       .nullish()
-      .openapi({ description: "A note for people." }),
-    acks: z.array(ack).max(LINKS_MAX).nullish().openapi({
-      description:
+      .describe("A note for people."),
+    acks: z
+      .array(ack)
+      .max(LINKS_MAX)
+      .nullish()
+      .describe(
         "How far the listed streams are processed already; all other streams start at their beginning. Listed streams that neither `pattern` nor `streams` names are linked too. Without this field, all streams start at their end. It counts only when the subscription is created.",
-    }),
+      ),
   })
-  .transform(
-    (input): SubscriptionWanted => ({
-      configuration: {
-        type: input.type,
-        pattern: input.pattern ?? null,
-        streams: [...new Set(input.streams ?? [])].sort(),
-        webhookUrl: input.type === "webhook" ? (input.webhook?.url ?? null) : null,
-        wakeStream: input.type === "pull-wake" ? (input.wake_stream ?? null) : null,
-        leaseTtlMs: input.lease_ttl_ms ?? leaseTtlMs.default,
-        description: input.description ?? null,
-      },
-      acks: input.acks ?? null,
-    }),
-  )
-  .refine(
-    ({ configuration: { pattern, streams } }) => pattern !== null || streams.length > 0,
-    "needs pattern or streams",
-  )
-  .refine(
-    ({ configuration: { type, webhookUrl } }) => type !== "webhook" || webhookUrl !== null,
-    "needs webhook.url",
-  )
-  .refine(
-    ({ configuration: { type, wakeStream } }) => type !== "pull-wake" || wakeStream !== null,
-    "needs wake_stream",
-  )
+  .refine(({ pattern, streams }) => pattern || streams?.length, "needs pattern or streams")
+  .refine(({ type, webhook }) => type !== "webhook" || webhook, "needs webhook.url")
+  .refine(({ type, wake_stream }) => type !== "pull-wake" || wake_stream, "needs wake_stream")
+  .transform((input) => {
+    const configuration: SubscriptionConfiguration = {
+      type: input.type,
+      pattern: input.pattern ?? null,
+      streams: [...new Set(input.streams ?? [])].sort(),
+      webhookUrl: input.type === "webhook" ? (input.webhook?.url ?? null) : null,
+      wakeStream: input.type === "pull-wake" ? (input.wake_stream ?? null) : null,
+      leaseTtlMs: input.lease_ttl_ms ?? leaseTtlMs.default,
+      description: input.description ?? null,
+    };
+    return { configuration, acks: input.acks ?? null };
+  })
   .refine(
     ({ configuration: { streams, wakeStream }, acks }) =>
       ![...streams, ...(acks ?? []).map(({ stream }) => stream)].some((stream) => stream === wakeStream),
@@ -154,12 +135,8 @@ export function isStreamPath(path: string): boolean {
 
 /** Whether a normalized path is a pattern of stream paths, in which only whole segments are `*` or `**`. */
 function isPathPattern(pattern: string): boolean {
-  return isStreamPath(
-    pattern
-      .split("/")
-      .map((segment) => (isWild(segment) ? "any" : segment))
-      .join("/"),
-  );
+  const segments = pattern.split("/").map((segment) => (isWild(segment) ? "any" : segment));
+  return isStreamPath(segments.join("/"));
 }
 
 /**

@@ -57,10 +57,11 @@ export function describeWakes(registry: OpenAPIRegistry): void {
     security: [],
     request: {
       headers: z.object({
-        "webhook-signature": z.string().openapi({
-          description:
+        "webhook-signature": z
+          .string()
+          .describe(
             "`t=SECONDS,kid=KEY,ed25519=SIGNATURE`: the signature covers the time, a full stop and the body, and is in base64url.",
-        }),
+          ),
       }),
       body: { required: true, content: { "application/json": { schema: notificationOutput } } },
     },

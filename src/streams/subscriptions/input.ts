@@ -28,7 +28,7 @@ export const linkedPath = writtenPath.openapi({
 
 /** The body that links streams (Durable Streams §6.4). */
 export const streamsInput = z
-  .object({ streams: z.array(streamPath).min(1).max(LINKS_MAX).openapi({ description: "Their paths." }) })
+  .object({ streams: z.array(streamPath).min(1).max(LINKS_MAX).describe("Their paths.") })
   .openapi("SubscriptionStreamsInput", { example: { streams: ["orders/eu"] } });
 
 /** The body of a claim (§7.2). */
@@ -39,13 +39,13 @@ export const claimInput = z
       .min(1)
       .max(workerLengthMax)
       .refine((name) => name.isWellFormed(), "must be Unicode")
-      .openapi({ description: "The worker's name, which other workers see while it holds the lease." }),
+      .describe("The worker's name, which other workers see while it holds the lease."),
   })
   .openapi("ClaimInput", { example: { worker: "worker-1" } });
 
 const wakeRef = {
-  wake_id: z.string().max(idLengthMax).openapi({ description: "The `wake_id` of the wake." }),
-  generation: z.int().min(0).openapi({ description: "The `generation` of the wake." }),
+  wake_id: z.string().max(idLengthMax).describe("The `wake_id` of the wake."),
+  generation: z.int().min(0).describe("The `generation` of the wake."),
 };
 
 /** The body of a release (§7.2). */
@@ -62,18 +62,14 @@ export const ackInput = z
       .array(
         z.object({
           stream: linkedPath,
-          offset: z.string().max(idLengthMax).openapi({ description: "Where reading continues." }),
+          offset: z.string().max(idLengthMax).describe("Where reading continues."),
         }),
       )
       .max(LINKS_MAX)
       .nullish()
-      .openapi({
-        description:
-          "How far streams were processed. All of them count, or none. Without this field, `done` acknowledges everything that the wake has reported. An empty list acknowledges nothing.",
-      }),
-    done: z
-      .boolean()
-      .nullish()
-      .openapi({ description: "The wake is over. Otherwise the lease is extended." }),
+      .describe(
+        "How far streams were processed. All of them count, or none. Without this field, `done` acknowledges everything that the wake has reported. An empty list acknowledges nothing.",
+      ),
+    done: z.boolean().nullish().describe("The wake is over. Otherwise the lease is extended."),
   })
   .openapi("AckInput", { example: { wake_id: "w_1b4e28ba", generation: 1, done: true } });

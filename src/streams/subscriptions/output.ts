@@ -2,8 +2,8 @@ import { problemTable } from "../../http/problem-table.ts";
 import * as z from "../../http/zod.ts";
 import { problemCode, refusalStatus } from "./refusal.ts";
 
-const generation = z.int().min(0).openapi({ description: "Counts the subscription's wakes." });
-const wakeId = z.string().openapi({ description: "No other wake ever has this id." });
+const generation = z.int().min(0).describe("Counts the subscription's wakes.");
+const wakeId = z.string().describe("No other wake ever has this id.");
 
 const streamExample = {
   ...{ path: "mail/1", link_type: "glob", has_pending: true },
@@ -12,19 +12,17 @@ const streamExample = {
 };
 
 const cursor = z.object({
-  path: z.string().openapi({ description: "Its path below the stream root." }),
-  link_type: z
-    .enum(["glob", "explicit"])
-    .openapi({ description: "Whether it is linked by the pattern or by its name." }),
-  acked_offset: z.string().openapi({ description: "Where reading continues." }),
+  path: z.string().describe("Its path below the stream root."),
+  link_type: z.enum(["glob", "explicit"]).describe("Whether it is linked by the pattern or by its name."),
+  acked_offset: z.string().describe("Where reading continues."),
 });
 
 /** A stream of a subscription, as its workers see it (Durable Streams §7.1). */
 const streamInfo = z
   .object({
     ...cursor.shape,
-    tail_offset: z.string().openapi({ description: "The stream's end." }),
-    has_pending: z.boolean().openapi({ description: "The stream has messages that were not acknowledged." }),
+    tail_offset: z.string().describe("The stream's end."),
+    has_pending: z.boolean().describe("The stream has messages that were not acknowledged."),
   })
   .openapi("SubscriptionStream");
 
@@ -32,7 +30,7 @@ export type StreamInfo = z.infer<typeof streamInfo>;
 
 const signing = z
   .object({ alg: z.literal("ed25519"), kid: z.string(), jwks_url: z.string() })
-  .openapi({ description: "The key that signs its calls (see `jwks.json`)." });
+  .describe("The key that signs its calls (see `jwks.json`).");
 
 const example = {
   ...{ id: "mailer", type: "pull-wake", pattern: "mail/*", streams_complete: true },
@@ -43,32 +41,32 @@ const example = {
 /** A subscription, as shown to clients (§6.3). */
 export const subscriptionOutput = z
   .object({
-    id: z.string().openapi({ description: "Its id." }),
-    subscription_id: z.string().openapi({ description: "The same as `id`." }),
-    type: z
-      .enum(["webhook", "pull-wake"])
-      .openapi({ description: "Whether a webhook is called, or workers claim." }),
-    pattern: z.string().nullable().openapi({ description: "Streams that match this pattern are linked." }),
+    id: z.string().describe("Its id."),
+    subscription_id: z.string().describe("The same as `id`."),
+    type: z.enum(["webhook", "pull-wake"]).describe("Whether a webhook is called, or workers claim."),
+    pattern: z.string().nullable().describe("Streams that match this pattern are linked."),
     streams: z.array(cursor),
-    streams_complete: z.boolean().openapi({
-      description:
+    streams_complete: z
+      .boolean()
+      .describe(
         "False: the pattern matches more streams than a subscription may have. The others cause no wakes until streams are unlinked or deleted.",
-    }),
+      ),
     webhook: z
       .object({ url: z.string(), signing: signing.optional() })
       .nullable()
-      .openapi({ description: "For the type `webhook`: what is called." }),
+      .describe("For the type `webhook`: what is called."),
     wake_stream: z
       .string()
       .nullable()
-      .openapi({ description: "For the type `pull-wake`: the stream to which wakes are appended." }),
-    lease_ttl_ms: z.int().openapi({ description: "How long a wake is leased, ms." }),
+      .describe("For the type `pull-wake`: the stream to which wakes are appended."),
+    lease_ttl_ms: z.int().describe("How long a wake is leased, ms."),
     created_at: z.string().openapi({ format: "date-time", description: "When it was created." }),
-    status: z.enum(["active", "failed", "stopped"]).openapi({
-      description:
+    status: z
+      .enum(["active", "failed", "stopped"])
+      .describe(
         "`failed`: the last delivery failed, or the last wake ended without progress, and is tried again. `stopped`: that happened too often, so only new messages wake.",
-    }),
-    description: z.string().nullable().openapi({ description: "A note for people." }),
+      ),
+    description: z.string().nullable().describe("A note for people."),
   })
   .openapi("Subscription", { example: { ...example, subscription_id: "mailer", streams: [] } });
 
@@ -84,13 +82,11 @@ export const claimOutput = z
   .object({
     wake_id: wakeId,
     generation,
-    token: z.string().openapi({
-      description: "The bearer token for acknowledging and releasing. Valid while the lease lasts.",
-    }),
-    streams: z.array(streamInfo).openapi({ description: "Its streams." }),
-    lease_ttl_ms: z
-      .int()
-      .openapi({ description: "How long the lease lasts from now on, unless it is extended." }),
+    token: z
+      .string()
+      .describe("The bearer token for acknowledging and releasing. Valid while the lease lasts."),
+    streams: z.array(streamInfo).describe("Its streams."),
+    lease_ttl_ms: z.int().describe("How long the lease lasts from now on, unless it is extended."),
   })
   .openapi("WakeClaim", {
     example: {
@@ -106,7 +102,7 @@ export const claimOutput = z
 export const ackOutput = z
   .object({
     ok: z.literal(true),
-    next_wake: z.boolean().openapi({ description: "There is more work, and another wake follows." }),
+    next_wake: z.boolean().describe("There is more work, and another wake follows."),
   })
   .openapi("WakeAcknowledged", { example: { ok: true, next_wake: false } });
 
@@ -116,13 +112,12 @@ export const notificationOutput = z
     subscription_id: z.string(),
     wake_id: wakeId,
     generation,
-    streams: z.array(streamInfo).openapi({ description: "Its streams." }),
-    webhook_url: z.string().openapi({
-      description:
-        "The address that this call is for. A call that arrives at another address is not genuine.",
-    }),
+    streams: z.array(streamInfo).describe("Its streams."),
+    webhook_url: z
+      .string()
+      .describe("The address that this call is for. A call that arrives at another address is not genuine."),
     callback_url: z.string(),
-    callback_token: z.string().openapi({ description: "The bearer token of the callback." }),
+    callback_token: z.string().describe("The bearer token of the callback."),
   })
   .openapi("WakeNotification", {
     example: {
@@ -141,9 +136,9 @@ export const wakeEventOutput = z
   .object({
     type: z.literal("wake"),
     subscription_id: z.string(),
-    stream: z.string().openapi({ description: "A stream with news." }),
+    stream: z.string().describe("A stream with news."),
     generation,
-    ts: z.int().openapi({ description: "When it was issued, ms since the epoch." }),
+    ts: z.int().describe("When it was issued, ms since the epoch."),
   })
   .openapi("WakeEvent", {
     example: { type: "wake", subscription_id: "mailer", stream: "mail/1", generation: 1, ts: 1767225600000 },
@@ -173,7 +168,7 @@ export const refusalOutput = z
         .string()
         .nullable()
         .optional()
-        .openapi({ description: "With `ALREADY_CLAIMED`: the worker that holds the lease." }),
+        .describe("With `ALREADY_CLAIMED`: the worker that holds the lease."),
       generation: generation.optional(),
     }),
   })
