@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { formatOffset } from "../../../src/streams/headers.ts";
 import type { OperationReply } from "../../../src/streams/subscriptions/operation.ts";
+import { delivererPaths } from "../../../src/transport/deliverer.ts";
 import { Stage } from "./stage.ts";
 
 const WAKE = "wake/pool";
@@ -67,15 +68,20 @@ describe("a wake event", () => {
   });
 
   it("is noted for the metrics while no worker claims it, also if the object is lost", async () => {
-    const waiting = () => JSON.parse(stage.delays).waiting;
-    expect(waiting()).toEqual({ count: 0, longest: {} });
+    const waiting = async () => {
+      const answer = await stage.subscriptions.serve(
+        new Request(`https://deliverer${delivererPaths.delays}`),
+      );
+      return JSON.parse(await answer.text()).waiting;
+    };
+    expect(await waiting()).toEqual({ count: 0, longest: {} });
     const since = stage.now;
     await stage.append("events/a");
     await untilDelivered();
     stage.evict();
-    expect(waiting()).toEqual({ count: 1, longest: { sub: since } });
+    expect(await waiting()).toEqual({ count: 1, longest: { sub: since } });
     await claim();
-    expect(waiting()).toEqual({ count: 0, longest: {} });
+    expect(await waiting()).toEqual({ count: 0, longest: {} });
   });
 
   it("waits until its stream is created", async () => {
