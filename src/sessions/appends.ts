@@ -4,8 +4,8 @@ import type { AppendCommand } from "../log/types.ts";
 import { queuedBytesOf } from "../node/requests/load.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import type { AnswerOf } from "../transport/answers.ts";
-import type { CommandRequest } from "../transport/protocol.ts";
-import { type AskableNode, answered, askInOrder } from "./ask.ts";
+import type { CommandRequest, CommandsRequest, Failure } from "../transport/protocol.ts";
+import { type AskableNode, answered, isUndone, patienceMs, retryMs } from "./ask.ts";
 import type { AppendMessage } from "./input.ts";
 
 /** Appends after all earlier appends of the session to the same log. Throws the problems of the batch, refusals and failures. */
@@ -27,6 +27,7 @@ export async function appendInOrder(
   return outcome;
 }
 
+type AppendsRequest = CommandsRequest<AppendCommand>;
 type AppendAnswer = AnswerOf<CommandRequest<AppendCommand>>;
 
 interface Waiting {
@@ -73,7 +74,7 @@ export class AppendQueue {
     });
   }
 
-  /** The client is gone. Unsent appends are dropped. */
+  /** The client is gone. It may have sent its appends again elsewhere, so unsent appends are dropped. */
   end(): void {
     this.#isOver = true;
   }
@@ -85,20 +86,57 @@ export class AppendQueue {
       if (this.#together > 1) await this.#node.pause(gatherMs);
       const appends = waiting.splice(0, fitting(waiting));
       this.#together = appends.length;
-      await this.#ask(appends);
+      await this.#ask(appends).catch((error: unknown) => {
+        for (const { reject } of appends) reject(error);
+      });
     }
     this.#logs.delete(log);
   }
 
+  /**
+   * Sends the appends in one call. They happen in their order or not at all. An append that found no leader is sent again, unless
+   * a later append may have happened. Later appends that the log refused are sent again too, because the missing earlier append
+   * may have caused the refusal. An append that failed for another reason, like `busy`, has not happened, and does not hold up the
+   * others. Each append is answered once.
+   */
   async #ask(appends: readonly Waiting[]): Promise<void> {
-    const origin = { beganAt: appends[0]?.at ?? this.#node.now(), isGone: () => this.#isOver };
-    try {
-      const commands = appends.map(({ command }) => command);
-      await askInOrder(this.#node, commands, origin, (at, answer) => appends[at]?.resolve(answer));
-    } catch (error) {
-      for (const { reject } of appends) reject(error);
+    const node = this.#node;
+    const beganAt = appends[0]?.at ?? node.now();
+    const deadline = node.now() + patienceMs;
+    let left = appends;
+    while (left.length > 0) {
+      const commands = left.map(({ command }) => command);
+      const request: AppendsRequest = { kind: "commands", commands, beganAt };
+      const asked = this.#isOver ? unsent : await node.ask(request);
+      const told = left.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
+      const isLate = node.now() >= deadline || this.#isOver;
+      const again = new Set(isLate ? [] : toSendAgain(told));
+      for (const one of told) if (!again.has(one)) one.resolve(one.answer);
+      left = [...again];
+      if (left.length > 0) await node.pause(retryMs);
     }
   }
+}
+
+const unsent: Failure = { kind: "failure", reason: "not-leader", leader: null };
+
+/** The appends to send again. They all come after the last append that may have happened, and the first of them found no leader. */
+function toSendAgain<T extends { readonly answer: AppendAnswer }>(told: readonly T[]): readonly T[] {
+  const open = told.slice(told.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
+  const first = open.findIndex(({ answer }) => isUndone(answer));
+  if (first === -1) return [];
+  return open.slice(first).filter(({ answer }) => isUndone(answer) || answer.kind === "outcome");
+}
+
+/** The answer to the append at this position. If the request failed as a whole, each append gets that failure. */
+function answerIn(asked: AnswerOf<AppendsRequest>, nth: number): AppendAnswer {
+  const answer = asked.kind === "outcomes" ? asked.answers[nth] : asked;
+  if (answer === undefined) throw new Error("a command has no answer");
+  return answer;
+}
+
+function mayHaveHappened(answer: AppendAnswer): boolean {
+  return answer.kind === "failure" ? answer.reason === "outcome-unknown" : answer.outcome.kind !== "refused";
 }
 
 /** How many of the waiting appends go into the next call. */

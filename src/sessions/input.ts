@@ -16,7 +16,7 @@ const utf8 = new TextEncoder();
 
 const natural = z.int().min(0);
 const log = logName.openapi({ description: "The log's name." });
-const number = natural.openapi({ description: "The client's number for the tail." });
+const tailId = natural.describe("The client's number for the tail.");
 
 const start = z
   .union([
@@ -34,7 +34,7 @@ const start = z
 const append = z
   .strictObject({
     kind: z.literal("append"),
-    id: natural.openapi({ description: "The client's number for the append." }),
+    id: natural.describe("The client's number for the append."),
     log,
     records: z.array(recordInput).min(1).max(BATCH_RECORDS_MAX),
     expected_seq: natural.optional().openapi({ description: "Append only if this is the log's tail." }),
@@ -53,7 +53,7 @@ const append = z
 const tail = z
   .strictObject({
     kind: z.literal("tail"),
-    tail: number,
+    tail: tailId,
     log,
     from: start.default({ at: "tail" }).openapi({
       description:
@@ -68,10 +68,10 @@ const tail = z
   .openapi("SessionTail", { description: "Follows a log." });
 
 const credit = z
-  .strictObject({ kind: z.literal("credit"), tail: number, bytes: natural.min(1) })
+  .strictObject({ kind: z.literal("credit"), tail: tailId, bytes: natural.min(1) })
   .openapi("SessionCredit", { description: "Gives credit: `bytes` more bytes may be sent." });
 const untail = z
-  .strictObject({ kind: z.literal("untail"), tail: number })
+  .strictObject({ kind: z.literal("untail"), tail: tailId })
   .openapi("SessionUntail", { description: "Ends a tail." });
 const ping = z
   .strictObject({ kind: z.literal("ping") })
@@ -88,35 +88,22 @@ export type TailMessage = z.output<typeof tail>;
 type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof append>> | AppendMessage;
 
 /** The request, or the tail, that a message is about. */
-export type Subject = { readonly id: number } | { readonly tail: number };
+type Subject = { readonly id: number } | { readonly tail: number };
 
 /** An invalid request whose `id` or `tail` is valid. */
-interface InvalidMessage {
-  readonly kind: "invalid";
-  readonly subject: Subject;
-  readonly problem: Problem;
-}
+type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: Problem };
 
 /** The requests, which are answered in their order. */
 export type RequestMessage = AppendMessage | TailMessage | z.output<typeof untail> | InvalidMessage;
 
 /** The subject of an answer or an error. */
 export function subjectOf(message: RequestMessage): Subject {
-  switch (message.kind) {
-    case "append":
-      return { id: message.id };
-    case "invalid":
-      return message.subject;
-    default:
-      return { tail: message.tail };
-  }
+  return "id" in message ? { id: message.id } : { tail: message.tail };
 }
 
 const request = z.union([
-  z.object({ kind: z.literal("append"), id: natural }).transform(({ id }): Subject => ({ id })),
-  z
-    .object({ kind: z.literal("tail"), tail: natural })
-    .transform((message): Subject => ({ tail: message.tail })),
+  z.object({ kind: z.literal("append"), id: natural }),
+  z.object({ kind: z.literal("tail"), tail: natural }),
 ]);
 
 /**
@@ -136,7 +123,7 @@ export function parseMessage(
   if (parsed.success) return withBatch(parsed.data, text);
   const subject = request.safeParse(value);
   if (!subject.success) return null;
-  return { kind: "invalid", subject: subject.data, problem: invalidBody(parsed.error.issues) };
+  return { ...subject.data, kind: "invalid", problem: invalidBody(parsed.error.issues) };
 }
 
 const liftedAppend = append.extend({ records: z.array(z.unknown()).max(0) });

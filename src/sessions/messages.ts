@@ -1,11 +1,7 @@
-import { type Problem, problemBody } from "../http/problem.ts";
 import { eachRecord, pageBytes, RecordJson } from "../http/records-out/page-body.ts";
-import { appendedJson } from "../http/records-out/schemas.ts";
 import { ByteWriter } from "../log/bytes.ts";
-import type { Appended } from "../log/outcome.ts";
 import type { TailEnd, TailPosition } from "../node/reading/replica.ts";
 import type { Page } from "../transport/protocol.ts";
-import type { Subject } from "./input.ts";
 import type { ServerMessage } from "./output.ts";
 import { type Face, sessionLimits } from "./protocol.ts";
 
@@ -22,41 +18,12 @@ export const welcomeText = textOf({
 export const pingText = JSON.stringify({ kind: "ping" });
 export const pongText = textOf({ kind: "pong" });
 
-/** The records of an append are committed. */
-export function appendedText(id: number, appended: Appended): string {
-  return textOf({ kind: "appended", id, ...appendedJson(appended) });
-}
-
 /** A tail has begun. */
 export function tailingText(tail: number, { next, credit }: TailPosition): string {
   return textOf({ kind: "tailing", tail, next, credit });
 }
 
-/** A tail has ended, as its client asked. */
-export function untailedText(tail: number): string {
-  return textOf({ kind: "untailed", tail });
-}
-
-/** A request was refused, or a tail could not begin. */
-export function errorText(subject: Subject, problem: Problem, prefix?: string): string {
-  return textOf({ kind: "error", ...subject, problem: problemBody(problem, prefix) });
-}
-
-/** A tail has ended. `next` is the first record that was not sent. */
-function endText(tail: number, why: TailEnd, next: number): string {
-  switch (why.kind) {
-    case "closed":
-    case "deleted":
-    case "unreadable":
-      return textOf({ kind: why.kind, tail, next });
-    case "trimmed":
-      return textOf({ kind: why.kind, tail, next, earliest: why.earliest });
-    case "dropped":
-      return textOf({ kind: why.kind, tail, resume: next });
-  }
-}
-
-function textOf(message: ServerMessage): string {
+export function textOf(message: ServerMessage): string {
   return JSON.stringify(message);
 }
 
@@ -69,7 +36,7 @@ interface TailOutput {
 /** The format of a tail's output. */
 export interface TailFormat {
   records(tail: number, page: Page): TailOutput;
-  /** The last message of a tail. Null: it ends without one. */
+  /** The last message of a tail. `next` is the first record that was not sent. Null: it ends without one. */
   end(tail: number, why: TailEnd, next: number): string | Uint8Array | null;
 }
 
@@ -79,7 +46,8 @@ export const messageFormat: TailFormat = {
     const kept = onceForAll(messages, page, () => ({ tail, output: recordsOutput(tail, page) }));
     return kept.tail === tail ? kept.output : recordsOutput(tail, page);
   },
-  end: endText,
+  end: (tail, why, next) =>
+    textOf(why.kind === "dropped" ? { ...why, tail, resume: next } : { ...why, tail, next }),
 };
 
 /** Server-sent events; the credit counts their bytes. */

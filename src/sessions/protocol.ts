@@ -51,17 +51,18 @@ export const closeCodes = {
  */
 export type Face = "session" | "tail" | "events" | "bell";
 
-/**
- * What the Worker tells the node about a socket, after it has checked the token. The socket's requests carry the tenant, limits
- * and trace of the request that opened it.
- */
-export interface SocketOpening extends Carried {
+/** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
+export interface SocketTerms extends Carried {
   readonly face: Face;
   readonly cluster: string;
   /** The path that leads to the API, for the types of problems. */
   readonly prefix?: string;
   /** The client's permissions. */
   readonly grant: Grant;
+}
+
+/** What the Worker tells the node about a socket, after it has checked the token. */
+export interface SocketOpening extends SocketTerms {
   /** The sub-protocol to agree on; null if the client named none. */
   readonly protocol: string | null;
   /** Where the one tail begins; null in a session. */
@@ -74,11 +75,7 @@ export interface SavedTail extends TailPosition {
 }
 
 /** All that a session needs after the object has lost its memory. Stored with the socket. */
-export interface SessionState extends Carried {
-  readonly face: Face;
-  readonly cluster: string;
-  readonly prefix?: string;
-  readonly grant: Grant;
+export interface SessionState extends SocketTerms {
   readonly tails: readonly SavedTail[];
 }
 
@@ -86,8 +83,7 @@ export interface SessionState extends Carried {
 export const ONLY_TAIL = 0;
 
 /** The tenant that a socket's unread bytes count for. None for a bell: the Worker reads its one word at once. */
-export const readerOf = ({ face, tenant = "" }: Pick<SessionState, "face" | "tenant">): string =>
-  face === "bell" ? "" : tenant;
+export const readerOf = ({ face, tenant = "" }: SocketTerms): string => (face === "bell" ? "" : tenant);
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 

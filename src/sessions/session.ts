@@ -1,5 +1,6 @@
 import { allows, assertAllowed } from "../http/auth/auth.ts";
-import { internalProblem, Problem } from "../http/problem.ts";
+import { internalProblem, Problem, problemBody } from "../http/problem.ts";
+import { appendedJson } from "../http/records-out/schemas.ts";
 import type { FanOut } from "../node/reading/fan-out.ts";
 import type { TailEnd } from "../node/reading/replica.ts";
 import { failureProblem } from "../routing/attempts.ts";
@@ -15,17 +16,9 @@ import {
   subjectOf,
   type TailMessage,
 } from "./input.ts";
-import {
-  appendedText,
-  errorText,
-  formats,
-  pongText,
-  type TailFormat,
-  tailingText,
-  untailedText,
-  welcomeText,
-} from "./messages.ts";
-import { closeCodes, ONLY_TAIL, readerOf, type SessionState, sessionLimits } from "./protocol.ts";
+import { formats, pongText, type TailFormat, tailingText, textOf, welcomeText } from "./messages.ts";
+import type { ServerMessage } from "./output.ts";
+import { closeCodes, readerOf, type SessionState, type SocketTerms, sessionLimits } from "./protocol.ts";
 import { type SessionTail, SessionTails, type TailHome } from "./tails.ts";
 import type { UnreadRoom } from "./unread.ts";
 
@@ -54,7 +47,11 @@ export interface SessionNode extends AskableNode {
 }
 
 /** The result of a request, and the function that tells its client. */
-interface Answer extends RequestResult {
+interface Answer {
+  /** The kind of the answer, or the name of the problem. */
+  readonly outcome: string;
+  /** The first record that was appended, or is sent. */
+  readonly seq?: number;
   readonly give: () => void;
 }
 
@@ -64,18 +61,27 @@ interface Answer extends RequestResult {
  * with work under way keeps its memory.
  */
 export class Session implements TailHome {
+  /** The tenant towards whose limits the session counts. */
+  readonly tenant: string;
+  /** When the session's token expires, ms since the epoch. */
+  readonly expiresAt: number;
+  readonly isBell: boolean;
   readonly format: TailFormat;
   readonly #wire: Wire;
   readonly #node: SessionNode;
   /** Asks the node, and adds the session's tenant and limits to each request. */
   readonly #asked: AskableNode;
-  readonly #fixed: Omit<SessionState, "tails">;
+  readonly #fixed: SocketTerms;
   readonly #tails: SessionTails;
-  readonly #answers = new AnswerOrder();
   readonly #appends: AppendQueue;
   /** The most characters of a message. Only appends are long. */
   readonly #longest: number;
   readonly #resume = (): void => this.#tails.resume();
+  /** Resolves when all requests so far are answered. */
+  #answered = Promise.resolve();
+  /** The requests without an answer yet, and the characters of their messages. */
+  #requests = 0;
+  #characters = 0;
   #isOver = false;
 
   /** Resumes from a saved state. */
@@ -83,36 +89,25 @@ export class Session implements TailHome {
     this.#wire = wire;
     this.#node = node;
     this.#fixed = fixed;
-    const { grant, cluster } = fixed;
+    const { grant, cluster, face, tenant = "" } = fixed;
+    this.tenant = tenant;
+    this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
+    this.isBell = face === "bell";
     const mayAppend = allows(grant, "append", cluster, grant.prefix);
     this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
     this.#asked = askedFor(node, fixed);
     this.#appends = new AppendQueue(this.#asked);
-    this.format = formats[fixed.face];
+    this.format = formats[face];
     this.#tails = new SessionTails(node.tails, node.tailPlaces, this);
     for (const { id, ...position } of tails) this.#tails.begin(id, position);
-  }
-
-  /** The tenant towards whose limits the session counts. */
-  get tenant(): string {
-    return this.#fixed.tenant ?? "";
-  }
-
-  get isBell(): boolean {
-    return this.#fixed.face === "bell";
-  }
-
-  /** When the session's token expires, ms since the epoch. */
-  get expiresAt(): number {
-    return this.#fixed.grant.expiresAt ?? Number.POSITIVE_INFINITY;
   }
 
   /** Sends the first message of a new session. */
   begin(): void {
     this.save();
     if (this.#fixed.face === "session") this.#wire.send(welcomeText);
-    const only = this.#tails.position(ONLY_TAIL);
-    if (this.#fixed.face === "tail" && only !== null) this.#wire.send(tailingText(ONLY_TAIL, only));
+    const [only] = this.#tails.saved();
+    if (this.#fixed.face === "tail" && only !== undefined) this.#wire.send(tailingText(only.id, only));
   }
 
   message(data: string | ArrayBuffer): void {
@@ -170,39 +165,47 @@ export class Session implements TailHome {
       this.close(closeCodes.policy, "more credit than a session may have");
   }
 
-  /** Begins a request. Its result, or the problem that it throws, is the answer when its turn comes. */
   #request(message: RequestMessage, characters: number): void {
-    const { requests, characters: before } = this.#answers;
-    if (requests >= sessionLimits.requests || before + characters > sessionLimits.characters) {
+    const isTooMuch = this.#characters + characters > sessionLimits.characters;
+    if (isTooMuch || this.#requests >= sessionLimits.requests) {
       this.close(closeCodes.policy, "too many requests are under way");
       return;
     }
+    this.#requests += 1;
+    this.#characters += characters;
+    this.#answered = this.#giveAfter(this.#answered, this.#answerTo(message, characters), characters);
+  }
+
+  /** Sends an answer when its turn comes. That is outside of the event that caused it, so it needs a guard. */
+  async #giveAfter(earlier: Promise<void>, answer: Promise<() => void>, characters: number): Promise<void> {
+    const give = await answer;
+    await earlier;
+    this.#requests = lowered(this.#requests, 1, "the requests of a session");
+    this.#characters = lowered(this.#characters, characters, "the queued characters of a session");
+    this.#node.guard(() => this.#isOver || give());
+  }
+
+  /** Serves a request, and returns the function that sends its result or its problem. Never rejects. */
+  async #answerTo(message: RequestMessage, characters: number): Promise<() => void> {
+    const { prefix, traceparent } = this.#fixed;
     const beganAt = this.#node.now();
-    const answer = this.#begun(message, characters)
-      .catch((error: unknown): Answer => {
-        const problem = error instanceof Problem ? error : internalProblem(error);
-        const give = this.#saying(errorText(subjectOf(message), problem, this.#fixed.prefix));
-        return { outcome: problem.kind, give };
-      })
-      .then(({ give, ...result }) => {
-        const line = requestLine(this.#fixed.traceparent, message, result);
-        if (line !== null) this.#node.log({ ...line, duration_ms: this.#node.now() - beganAt });
-        return this.#guarded(give);
-      });
-    this.#answers.add(characters, answer);
+    const { give, ...result } = await this.#begun(message, characters).catch((error: unknown): Answer => {
+      const problem = error instanceof Problem ? error : internalProblem(error);
+      const said = { kind: "error", ...subjectOf(message), problem: problemBody(problem, prefix) } as const;
+      return { outcome: problem.kind, give: this.#saying(said) };
+    });
+    const line = traceparent && requestLine(traceparent, message);
+    if (line) this.#node.log({ ...line, ...result, duration_ms: this.#node.now() - beganAt });
+    return give;
   }
 
   /**
    * Makes the function that sends an answer. The answer may wait long, and a closure in the scope of its request would keep the
    * request's records in memory.
    */
-  #saying(text: string): () => void {
+  #saying(message: ServerMessage): () => void {
+    const text = textOf(message);
     return () => this.deliver(text);
-  }
-
-  /** Guards an answer, because it is sent outside of the event that caused it. */
-  #guarded(give: () => void): () => void {
-    return () => this.#node.guard(() => this.#isOver || give());
   }
 
   async #begun(message: RequestMessage, characters: number): Promise<Answer> {
@@ -226,24 +229,20 @@ export class Session implements TailHome {
     room.take(this.tenant, characters);
     try {
       const appended = await appendInOrder(this.#appends, message, cluster);
-      const give = this.#saying(appendedText(message.id, appended));
+      const give = this.#saying({ kind: "appended", id: message.id, ...appendedJson(appended) });
       return { outcome: "appended", seq: appended.start, give };
     } finally {
       room.giveBack(this.tenant, characters);
     }
   }
 
-  async #tail({ tail: id, log, from, credit }: TailMessage): Promise<Answer> {
+  async #tail(message: TailMessage): Promise<Answer> {
     const { grant, cluster } = this.#fixed;
+    const { tail: id, log, credit } = message;
     assertAllowed(grant, "read", cluster, log);
-    const found = await this.#tails.reserve(id, credit, () =>
-      openTail(this.#asked, { cluster, log, from, credit }),
-    );
+    const found = await this.#tails.reserve(id, credit, () => openTail(this.#asked, message, cluster));
     const give = (): void => {
-      const position = this.#tails.opened(id, found);
-      this.deliver(tailingText(id, position));
-      if (this.#isOver) return;
-      this.#tails.begin(id, position);
+      this.deliver(tailingText(id, this.#tails.begin(id, found)));
       this.save();
     };
     return { outcome: "tailing", seq: found.next, give };
@@ -252,7 +251,7 @@ export class Session implements TailHome {
   #untail(id: number): void {
     this.#tails.end(id);
     this.save();
-    this.deliver(untailedText(id));
+    this.deliver(textOf({ kind: "untailed", tail: id }));
   }
 
   /** Whether the token has expired. If so, this closes the session. */
@@ -270,46 +269,9 @@ function askedFor(node: AskableNode, { tenant, limits }: Carried): AskableNode {
   return { now, pause, ask: <R extends Request>(request: R) => node.ask<R>({ ...request, ...carried }) };
 }
 
-/** Sends the answers of a session in the order of its requests. */
-class AnswerOrder {
-  #last: Promise<void> = Promise.resolve();
-  /** Requests without an answer yet. */
-  requests = 0;
-  /** Characters of their messages. */
-  characters = 0;
-
-  /** `answer` never rejects. It resolves to a function, which is called after all earlier answers are sent. */
-  add(characters: number, answer: Promise<() => void>): void {
-    this.requests += 1;
-    this.characters += characters;
-    this.#last = this.#follow(this.#last, characters, answer);
-  }
-
-  async #follow(before: Promise<void>, characters: number, answer: Promise<() => void>): Promise<void> {
-    const give = await answer;
-    await before;
-    this.requests = lowered(this.requests, 1, "the requests of a session");
-    this.characters = lowered(this.characters, characters, "the queued characters of a session");
-    give();
-  }
-}
-
-interface RequestResult {
-  /** The kind of the answer, or the name of the problem. */
-  readonly outcome: string;
-  /** The first record that was appended, or is sent. */
-  readonly seq?: number;
-}
-
-/** The log line for a request of a session, in the form of `servedLine`. Null: the session has no trace. */
-function requestLine(
-  traceparent: string | undefined,
-  message: RequestMessage,
-  result: RequestResult,
-): object | null {
-  if (traceparent === undefined) return null;
+/** The start of the log line for a request of a session, in the form of `servedLine`. */
+function requestLine(traceparent: string, message: RequestMessage): object {
   const [, trace_id, request_id] = traceparent.split("-");
   const log = "log" in message ? message.log : undefined;
-  const what = { request: message.kind, ...subjectOf(message), log };
-  return { kind: "served", trace_id, request_id, ...what, ...result };
+  return { kind: "served", trace_id, request_id, request: message.kind, ...subjectOf(message), log };
 }

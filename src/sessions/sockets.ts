@@ -78,7 +78,7 @@ export class Sockets implements SocketFace, SessionNode {
       const saved = socket.deserializeAttachment() as SessionState | null;
       if (saved === null) continue;
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved.tenant ?? "");
-      else this.#add(socket, this.#sessionOf(socket, saved));
+      else this.#add(socket, saved);
     }
     node.followed(this.tails.hasSubscribers);
   }
@@ -167,21 +167,17 @@ export class Sockets implements SocketFace, SessionNode {
     state.acceptWebSocket(socket);
     state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(pingText, pongText));
     const tails = position === null ? [] : [{ id: ONLY_TAIL, ...position }];
-    const session = this.#sessionOf(socket, { ...fixed, tails });
-    this.#add(socket, session);
-    session.begin();
+    this.#add(socket, { ...fixed, tails }).begin();
     const headers = protocol === null ? {} : { "Sec-WebSocket-Protocol": protocol };
     return new Response(null, { status: 101, webSocket: client, headers });
   }
 
-  #sessionOf(socket: WebSocket, state: SessionState): Session {
-    return new Session(new SocketWire(socket, this.unread, readerOf(state)), this, state);
-  }
-
-  #add(socket: WebSocket, session: Session): void {
+  #add(socket: WebSocket, state: SessionState): Session {
+    const session = new Session(new SocketWire(socket, this.unread, readerOf(state)), this, state);
     this.#sessions.set(socket, session);
     this.#hold(socket, session.tenant);
     this.#firstExpiresAt = Math.min(this.#firstExpiresAt, session.expiresAt);
+    return session;
   }
 
   #hold(socket: WebSocket, tenant: string): void {
@@ -190,9 +186,7 @@ export class Sockets implements SocketFace, SessionNode {
   }
 
   #remove(socket: WebSocket): void {
-    const session = this.#sessions.get(socket);
-    if (session === undefined) return;
-    session.gone();
+    this.#sessions.get(socket)?.gone();
     this.#sessions.delete(socket);
   }
 

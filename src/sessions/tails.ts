@@ -26,10 +26,6 @@ export class SessionTails {
     this.#home = home;
   }
 
-  position(id: number): TailPosition | null {
-    return this.#tails.get(id)?.position ?? null;
-  }
-
   saved(): readonly SavedTail[] {
     return Array.from(this.#tails.values(), ({ id, position }) => ({ id, ...position }));
   }
@@ -63,15 +59,12 @@ export class SessionTails {
    * `tail-refused` and `too-many-requests`.
    */
   async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
-    if (this.#tails.has(id) || this.#reserved.has(id))
-      throw new Problem("tail-refused", `The session has a tail ${id}.`);
+    const refused = (detail: string) => new Problem("tail-refused", detail);
+    if (this.#tails.has(id) || this.#reserved.has(id)) throw refused(`The session has a tail ${id}.`);
     if (this.#tails.size + this.#reserved.size >= sessionLimits.tails)
-      throw new Problem("tail-refused", `A session has at most ${sessionLimits.tails} tails.`);
+      throw refused(`A session has at most ${sessionLimits.tails} tails.`);
     if (!this.#mayHave(credit))
-      throw new Problem(
-        "tail-refused",
-        `The tails of a session have at most ${sessionLimits.credit} bytes of credit.`,
-      );
+      throw refused(`The tails of a session have at most ${sessionLimits.credit} bytes of credit.`);
     if (!this.#places.hasRoom(this.#home.tenant, 1))
       throw new Problem("too-many-requests", "The node accepts no more tails of this tenant right now.");
     this.#reserved.set(id, credit);
@@ -89,12 +82,9 @@ export class SessionTails {
     if (this.#reserved.delete(id)) this.#places.giveBack(this.#home.tenant, 1);
   }
 
-  /** The position of a reserved tail, with the credit that came meanwhile. */
-  opened(id: number, position: TailPosition): TailPosition {
-    return { ...position, credit: this.#reserved.get(id) ?? position.credit };
-  }
-
-  begin(id: number, position: TailPosition): void {
+  /** Begins a tail, and returns its position. A reserved tail also has the credit that came meanwhile. */
+  begin(id: number, found: TailPosition): TailPosition {
+    const position = { ...found, credit: this.#reserved.get(id) ?? found.credit };
     this.#release(id);
     const tail = new SessionTail(id, position, this.#home, this);
     this.#change(() => {
@@ -102,6 +92,7 @@ export class SessionTails {
       this.#places.take(this.#home.tenant, 1);
       this.#fanOut.join(tail);
     });
+    return position;
   }
 
   /** Ends a tail. Does nothing if it has ended. */
@@ -159,13 +150,13 @@ export interface TailHome {
 export class SessionTail implements Subscriber {
   /** The client's number for the tail. */
   readonly id: number;
+  position: TailPosition;
   readonly #home: TailHome;
   readonly #siblings: SessionTails;
-  #position: TailPosition;
 
   constructor(id: number, position: TailPosition, home: TailHome, siblings: SessionTails) {
     this.id = id;
-    this.#position = position;
+    this.position = position;
     this.#home = home;
     this.#siblings = siblings;
   }
@@ -174,23 +165,19 @@ export class SessionTail implements Subscriber {
     return this.#home.tenant;
   }
 
-  get position(): TailPosition {
-    return this.#position;
-  }
-
   get credit(): number {
-    const credit = Math.min(this.#position.credit, this.#siblings.credit);
+    const credit = Math.min(this.position.credit, this.#siblings.credit);
     return credit > 0 && !this.#home.askForRoom() ? 0 : credit;
   }
 
   /** A tail that waits for room is dropped like a tail without credit, so its client can continue at another node. */
   get heldUpBy(): readonly SessionTail[] {
-    return this.#position.credit > 0 && this.#siblings.credit <= 0 ? this.#siblings.overdrawn : [this];
+    return this.position.credit > 0 && this.#siblings.credit <= 0 ? this.#siblings.overdrawn : [this];
   }
 
   move(position: TailPosition): void {
-    softInvariant(position.next >= this.#position.next, "a tail went back");
-    this.#position = position;
+    softInvariant(position.next >= this.position.next, "a tail went back");
+    this.position = position;
     this.#home.save();
   }
 
@@ -202,7 +189,7 @@ export class SessionTail implements Subscriber {
   }
 
   end(why: TailEnd): void {
-    const message = this.#home.format.end(this.id, why, this.#position.next);
+    const message = this.#home.format.end(this.id, why, this.position.next);
     if (message !== null) this.#home.deliver(message);
     this.#home.ended(this, why);
   }
