@@ -3,104 +3,79 @@ import { appendedExample, appendOutput, recordOutput } from "../http/records-out
 import * as z from "../http/zod.ts";
 
 const natural = z.int().min(0);
-const tail = natural.openapi({ description: "The client's number for the tail." });
-const next = natural.openapi({ description: "The first record that was not sent." });
+const appendId = natural.describe("The client's number for the append.");
+const tailId = natural.describe("The client's number for the tail.");
+const next = natural.describe("The first record that was not sent.");
 const max = z.int().min(1);
 
-const welcome = z
-  .object({
-    kind: z.literal("welcome"),
-    requests_max: max.openapi({ description: "Unanswered requests." }),
-    characters_max: max.openapi({ description: "Characters of their messages together." }),
-    message_characters_max: max.openapi({
-      description: "Characters of one append. Other messages are short.",
-    }),
-    tails_max: max,
-    credit_max: max.openapi({ description: "Credit of all tails together, bytes." }),
-  })
-  .openapi("SessionWelcome", { description: "The first message: the limits for the client." });
-
-const appended = appendOutput
-  .extend({
-    kind: z.literal("appended"),
-    id: natural.openapi({ description: "The client's number for the append." }),
-  })
-  .openapi("SessionAppended", {
-    description: "The records of an append are committed.",
-    example: { kind: "appended", id: 1, ...appendedExample },
-  });
-
-const tailing = z
-  .object({
-    kind: z.literal("tailing"),
-    tail,
-    next: natural.openapi({ description: "The first record that the tail sends." }),
-    credit: z.int().openapi({ description: "The tail's first credit, bytes." }),
-  })
-  .openapi("SessionTailing", { description: "A tail has begun." });
-
-const untailed = z
-  .object({ kind: z.literal("untailed"), tail })
-  .openapi("SessionUntailed", { description: "A tail has ended, as its client asked." });
-
-const error = z
-  .object({
-    kind: z.literal("error"),
-    id: natural.optional(),
-    tail: natural.optional(),
-    problem: problemOutput,
-  })
-  .openapi("SessionError", {
-    description: "The request with this `id` or `tail` was refused. The problem is the same as over HTTP.",
-  });
-
-const records = z
-  .object({
-    kind: z.literal("records"),
-    tail,
-    records: z.array(recordOutput),
-    next: natural.openapi({ description: "Where to continue after a loss." }),
-    log_tail: natural.openapi({ description: "The log's next sequence number." }),
-    bytes: natural.openapi({ description: "The credit that these records used." }),
-  })
-  .openapi("SessionRecords");
-
-const over = z
-  .object({ kind: z.enum(["closed", "deleted", "unreadable"]), tail, next })
-  .openapi("SessionTailOver", {
-    description:
-      "The tail is over: all of a closed log was sent, the log is deleted, or this replica's copy is damaged.",
-  });
-
-const trimmed = z
-  .object({
-    kind: z.literal("trimmed"),
-    tail,
-    next,
-    earliest: natural.openapi({ description: "The log's first record." }),
-  })
-  .openapi("SessionTrimmed", { description: "The tail is over: its next records are trimmed." });
-
-const dropped = z.object({ kind: z.literal("dropped"), tail, resume: next }).openapi("SessionDropped", {
-  description:
-    "The tail is over: its records waited too long, because it had no credit or its tenant had no room.",
-});
-
-const pong = z.object({ kind: z.literal("pong") }).openapi("SessionPong");
+/** A message with its name and its description in the OpenAPI document. */
+const message = <Shape extends z.ZodRawShape>(name: string, description: string, shape: Shape) =>
+  z.object(shape).openapi(name, { description });
 
 /** A message of a node in a session. */
 export const serverMessage = z
   .discriminatedUnion("kind", [
-    welcome,
-    appended,
-    tailing,
-    untailed,
-    error,
-    records,
-    over,
-    trimmed,
-    dropped,
-    pong,
+    message("SessionWelcome", "The first message: the limits for the client.", {
+      kind: z.literal("welcome"),
+      requests_max: max.describe("Unanswered requests."),
+      characters_max: max.describe("Characters of their messages together."),
+      message_characters_max: max.describe("Characters of one append. Other messages are short."),
+      tails_max: max,
+      credit_max: max.describe("Credit of all tails together, bytes."),
+    }),
+
+    appendOutput.extend({ kind: z.literal("appended"), id: appendId }).openapi("SessionAppended", {
+      description: "The records of an append are committed.",
+      example: { kind: "appended", id: 1, ...appendedExample },
+    }),
+
+    message("SessionTailing", "A tail has begun.", {
+      kind: z.literal("tailing"),
+      tail: tailId,
+      next: natural.describe("The first record that the tail sends."),
+      credit: z.int().describe("The tail's first credit, bytes."),
+    }),
+
+    message("SessionUntailed", "A tail has ended, as its client asked.", {
+      kind: z.literal("untailed"),
+      tail: tailId,
+    }),
+
+    message(
+      "SessionError",
+      "The request with this `id` or `tail` was refused. The problem is the same as over HTTP.",
+      { kind: z.literal("error"), id: natural.optional(), tail: natural.optional(), problem: problemOutput },
+    ),
+
+    message("SessionRecords", "The next records of a tail.", {
+      kind: z.literal("records"),
+      tail: tailId,
+      records: z.array(recordOutput),
+      next: natural.describe("Where to continue after a loss."),
+      log_tail: natural.describe("The log's next sequence number."),
+      bytes: natural.describe("The credit that these records used."),
+    }),
+
+    message(
+      "SessionTailOver",
+      "The tail is over: all of a closed log was sent, the log is deleted, or this replica's copy is damaged.",
+      { kind: z.enum(["closed", "deleted", "unreadable"]), tail: tailId, next },
+    ),
+
+    message("SessionTrimmed", "The tail is over: its next records are trimmed.", {
+      kind: z.literal("trimmed"),
+      tail: tailId,
+      next,
+      earliest: natural.describe("The log's first record."),
+    }),
+
+    message(
+      "SessionDropped",
+      "The tail is over: its records waited too long, because it had no credit or its tenant had no room.",
+      { kind: z.literal("dropped"), tail: tailId, resume: next },
+    ),
+
+    message("SessionPong", "The answer to a `ping`.", { kind: z.literal("pong") }),
   ])
   .openapi("SessionServerMessage");
 
