@@ -46,8 +46,7 @@ interface Backlog {
 export class Unread<Socket extends CountedSocket> {
   readonly #host: Pick<Host, "now" | "after">;
   readonly #isReleased: (socket: Socket) => boolean;
-  readonly #forRecords = new Shares(unreadBytesMax.records);
-  readonly #forAll = new Shares(unreadBytesMax.all);
+  readonly #shares = new Shares(unreadBytesMax.all);
   readonly #backlogs = new Map<Socket, Backlog>();
   readonly #watched = new WeakSet<Socket>();
   /** What waits for room, by tenant, oldest first. A timer runs while a tenant is here. */
@@ -71,15 +70,15 @@ export class Unread<Socket extends CountedSocket> {
     const backlog = this.#backlogs.get(socket) ?? this.#begin(socket, tenant);
     backlog.sizes.push(size);
     backlog.bytes += size;
-    for (const shares of [this.#forRecords, this.#forAll]) shares.take(tenant, size + messageBytes);
+    this.#shares.take(tenant, size + messageBytes);
   }
 
   hasRoomForRecords(tenant: string): boolean {
-    return this.#hasRoom(this.#forRecords, tenant);
+    return this.#hasRoom(tenant, unreadBytesMax.all - unreadBytesMax.records);
   }
 
   hasRoomForAnswers(tenant: string): boolean {
-    return this.#hasRoom(this.#forAll, tenant);
+    return this.#hasRoom(tenant, 0);
   }
 
   /** Calls `resume` once, when the tenant has room for records. */
@@ -93,11 +92,11 @@ export class Unread<Socket extends CountedSocket> {
     this.#waiting.get(tenant)?.delete(resume);
   }
 
-  /** Whether a tenant has room. A tenant without unread bytes always has room, even if others have exceeded their shares. */
-  #hasRoom(shares: Shares, tenant: string): boolean {
+  /** Whether a tenant has room for more than `spare` bytes. It always has if it has no unread bytes, whatever others hold. */
+  #hasRoom(tenant: string, spare: number): boolean {
     if (tenant === "") return true;
     if (Math.abs(this.#host.now() - this.#lookedAt) >= lookMs) this.#look();
-    return shares.heldBy(tenant) === 0 || shares.hasRoom(tenant, 1);
+    return this.#shares.heldBy(tenant) === 0 || this.#shares.hasRoom(tenant, spare + 1);
   }
 
   #begin(socket: Socket, tenant: string): Backlog {
@@ -131,8 +130,7 @@ export class Unread<Socket extends CountedSocket> {
       count += 1;
     }
     sizes.splice(0, count);
-    const freed = bytes - backlog.bytes + count * messageBytes;
-    for (const shares of [this.#forRecords, this.#forAll]) shares.giveBack(tenant, freed);
+    this.#shares.giveBack(tenant, bytes - backlog.bytes + count * messageBytes);
     if (sizes.length === 0) this.#backlogs.delete(socket);
   }
 
