@@ -25,26 +25,9 @@ export function within<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T>
 }
 
 /** The callbacks that wait for one signal. They share one listener. */
-class Stops {
-  readonly #signal: AbortSignal;
-  readonly #all = new Set<() => void>();
-
-  constructor(signal: AbortSignal) {
-    this.#signal = signal;
-  }
-
-  add(stop: () => void): void {
-    if (this.#all.size === 0) this.#signal.addEventListener("abort", this.#stopAll);
-    this.#all.add(stop);
-  }
-
-  remove(stop: () => void): void {
-    this.#all.delete(stop);
-    if (this.#all.size === 0) this.#signal.removeEventListener("abort", this.#stopAll);
-  }
-
-  readonly #stopAll = (): void => {
-    for (const stop of this.#all) stop();
+class Stops extends Set<() => void> {
+  readonly listener = (): void => {
+    for (const stop of this) stop();
   };
 }
 
@@ -57,9 +40,12 @@ const stopsOf = new WeakMap<AbortSignal, Stops>();
  * ten listeners, and Node 20 leaks memory with each `AbortSignal.any` of a signal.
  */
 export function whenAborted(signal: AbortSignal, stop: () => void): () => void {
-  const stops = stopsOf.get(signal) ?? new Stops(signal);
-  stopsOf.set(signal, stops);
-  stops.add(stop);
+  const stops = stopsOf.get(signal) ?? new Stops();
+  if (stops.size === 0) signal.addEventListener("abort", stops.listener);
+  stopsOf.set(signal, stops.add(stop));
   if (signal.aborted) stop();
-  return () => stops.remove(stop);
+  return () => {
+    stops.delete(stop);
+    if (stops.size === 0) signal.removeEventListener("abort", stops.listener);
+  };
 }
