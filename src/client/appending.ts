@@ -1,8 +1,9 @@
 import { type Call, type Connection, type History, logPath, type Query } from "./connection.ts";
 import { isProblem, TimberlineError } from "./errors.ts";
+import type { Signalled } from "./options.ts";
 
 /** The conditions of an append, and what else it does. */
-export interface AppendOptions {
+export interface AppendOptions extends Signalled {
   /**
    * Append only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the actual one.
    * @default no condition
@@ -22,8 +23,6 @@ export interface AppendOptions {
    * @default only the client's own retries are recognized
    */
   readonly id?: string | undefined;
-  /** Stops the attempts. The batch may still be stored. @default none */
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** The options of an append that are passed on to the server unchanged. */
@@ -77,10 +76,31 @@ export async function appendBatch(
   log: string,
   records: readonly string[],
   producer: ProducerBatch,
-  options: Sending,
+  { signal, history, onCreated, ...terms }: Sending,
 ): Promise<Appended> {
+  const call = {
+    method: "POST",
+    path: logPath(log, "records"),
+    query: apiTerms(terms),
+    headers: {
+      "Content-Type": "application/json",
+      "Producer-Id": producer.id,
+      "Producer-Epoch": String(producer.epoch),
+      "Producer-Seq": String(producer.seq),
+    },
+    body: `{"records":[${records.join(",")}]}`,
+    signal,
+    history,
+    isRepeatable: true,
+  };
   const send = (): Promise<Appended> =>
-    sendBatch(connection, logPath(log, "records"), records, producer, options);
+    connection.request(call, ({ text }) => {
+      const appended = JSON.parse(text) as Appended;
+      // The address may lead to another program, which answers with some JSON but has stored nothing.
+      if (!Number.isSafeInteger(appended.end)) throw new TypeError("It says nothing of an append.");
+      connection.saw(appended.index);
+      return appended;
+    });
   try {
     return await send();
   } catch (error) {
@@ -89,57 +109,15 @@ export async function appendBatch(
     const isMissing = isProblem(error, "log-not-found") && error.problem.deleted !== true;
     // If the producer has stored batches, they were lost with the log. A new log would hide that.
     if (!isMissing || producer.seq > 0 || connection.options.createsLogs === false) throw error;
-    await create(connection, logPath(log), error, options.signal);
-    options.onCreated?.();
+    const { detail: missing } = error.problem;
+    await connection.ask("PUT", logPath(log), { signal, isRepeatable: true }).catch((refusal: unknown) => {
+      if (!isProblem(refusal, "forbidden")) throw refusal;
+      const detail = `${missing} To create it needs another token. ${refusal.problem.detail}`;
+      throw new TimberlineError({ kind: "log-not-found", status: 404, detail }, refusal);
+    });
+    onCreated?.();
     return send();
   }
-}
-
-async function create(
-  connection: Connection,
-  path: string,
-  missing: TimberlineError,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  try {
-    await connection.json({ method: "PUT", path, signal, isRepeatable: true });
-  } catch (error) {
-    if (!isProblem(error, "forbidden")) throw error;
-    const detail = `${missing.problem.detail} To create it needs another token. ${error.problem.detail}`;
-    throw new TimberlineError({ kind: "log-not-found", status: 404, detail }, error);
-  }
-}
-
-async function sendBatch(
-  connection: Connection,
-  path: string,
-  records: readonly string[],
-  { id, epoch, seq }: ProducerBatch,
-  { signal, history, ...terms }: Sending,
-): Promise<Appended> {
-  const call = {
-    method: "POST",
-    path,
-    query: apiTerms(terms),
-    headers: {
-      "Content-Type": "application/json",
-      "Producer-Id": id,
-      "Producer-Epoch": String(epoch),
-      "Producer-Seq": String(seq),
-    },
-    body: `{"records":[${records.join(",")}]}`,
-    signal,
-    history,
-    isRepeatable: true,
-  };
-  const appended = await connection.request(call, ({ text }) => {
-    const answer = JSON.parse(text) as Appended;
-    // The address may lead to another program, which answers with some JSON but has stored nothing.
-    if (!Number.isSafeInteger(answer.end)) throw new TypeError("It says nothing of an append.");
-    return answer;
-  });
-  connection.saw(appended.index);
-  return appended;
 }
 
 /** A batch's number among its producer's batches. A log recognizes a retry by it. */

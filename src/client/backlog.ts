@@ -1,5 +1,6 @@
 import { lowered } from "../soft-invariant.ts";
 import { type Appended, type AppendTerms, type ProducerBatch, randomId } from "./appending.ts";
+import type { LogRecord } from "./codec.ts";
 
 /** How a producer gathers records into batches. */
 export interface Gathering {
@@ -44,10 +45,8 @@ export class Backlog {
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   /** Calls `wake` when a batch is ready. */
-  constructor(
-    { lingerMs = 5, batchBytes = 262_144, batchRecords = recordsMax }: Gathering,
-    wake: () => void,
-  ) {
+  constructor(gathering: Gathering, wake: () => void) {
+    const { lingerMs = 5, batchBytes = 262_144, batchRecords = recordsMax } = gathering;
     this.#limits = {
       lingerMs,
       batchBytes: Math.min(batchBytes, bytesMax),
@@ -82,24 +81,11 @@ export class Backlog {
     this.#wake();
   }
 
-  /** Removes the first batch, which has been stored. */
-  pass(appended: Appended): void {
-    this.#shift()?.pass(appended);
-  }
-
-  /** Removes the first batch, which has failed or whose place is not known. */
-  fail(error: unknown): void {
-    this.#shift()?.fail(error);
-  }
-
-  #shift(): Batch | undefined {
+  /** Removes the first batch, once it has an outcome. */
+  shift(): Batch | undefined {
     const first = this.batches.shift();
-    if (first !== undefined)
-      this.#memory = lowered(
-        this.#memory,
-        first.bytes + first.count * recordCost,
-        "the memory of a producer",
-      );
+    const memory = first === undefined ? 0 : first.bytes + first.count * recordCost;
+    this.#memory = lowered(this.#memory, memory, "the memory of a producer");
     if (this.batches.length === 0) this.#stopWaiting();
     return first;
   }
@@ -122,12 +108,7 @@ export class Backlog {
 }
 
 /** Where a record is. */
-export interface Place {
-  /** Its sequence number. */
-  readonly seq: number;
-  /** The leader's clock, ms since the epoch. */
-  readonly timestamp: number;
-}
+export type Place = Pick<LogRecord, "seq" | "timestamp">;
 
 /** Records of a producer that are appended together. */
 export class Batch {
@@ -142,16 +123,13 @@ export class Batch {
   #records: string[] = [];
   #sealed: string | null = null;
   readonly #places: Promise<Place>[] = [];
-  readonly #stored: Promise<Appended>;
-  #resolve: (appended: Appended) => void = () => {};
+  /** Resolves the places of all records. */
+  pass: (appended: Appended) => void = () => {};
   #reject: (error: unknown) => void = () => {};
-
-  constructor() {
-    this.#stored = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
-  }
+  readonly #stored = new Promise<Appended>((resolve, reject) => {
+    this.pass = resolve;
+    this.#reject = reject;
+  });
 
   get count(): number {
     return this.#places.length;
@@ -175,10 +153,6 @@ export class Batch {
     this.#sealed ??= this.#records.join(",");
     this.#records = [];
     return this.#sealed;
-  }
-
-  pass(appended: Appended): void {
-    this.#resolve(appended);
   }
 
   /** Rejects the places of all records. Nobody needs to handle these rejections. */

@@ -1,5 +1,5 @@
 import type { ClusterConfiguration, ClusterDescription, ClusterStatus, Region } from "./cluster-status.ts";
-import { ask, type Connection, listed } from "./connection.ts";
+import type { Connection } from "./connection.ts";
 import type { Signalled } from "./options.ts";
 
 /** New nodes and members to remove. Both together replace members in one step. */
@@ -59,12 +59,9 @@ export class Cluster {
    * loss of one, and five the loss of two.
    * @example await client.cluster("eu").create({ regions: ["weur", "eeur", "enam"] });
    */
-  create({
-    regions,
-    ...options
-  }: Signalled & { readonly regions?: readonly Region[] } = {}): Promise<ClusterDescription> {
-    const call = { method: "PUT", path: this.#path, isRepeatable: true };
-    return ask(this.#connection, { ...call, json: { regions }, ...options });
+  create(options: Signalled & { readonly regions?: readonly Region[] } = {}): Promise<ClusterDescription> {
+    const { regions, signal } = options;
+    return this.#connection.ask("PUT", this.#path, { json: { regions }, signal, isRepeatable: true });
   }
 
   /**
@@ -72,17 +69,16 @@ export class Cluster {
    * @param options `confirm`: the name of the cluster, again
    * @example await client.cluster("eu").delete({ confirm: "eu" });
    */
-  delete({ confirm, ...options }: Signalled & { readonly confirm: string }): Promise<ClusterDescription> {
-    const call = { method: "DELETE", path: this.#path, isRepeatable: true };
-    return ask(this.#connection, { ...call, query: { confirm }, ...options });
+  delete({ confirm, signal }: Signalled & { readonly confirm: string }): Promise<ClusterDescription> {
+    return this.#connection.ask("DELETE", this.#path, { query: { confirm }, signal, isRepeatable: true });
   }
 
   /**
    * Brings a deleted cluster back, with all its data.
    * @example await client.cluster("eu").undelete();
    */
-  undelete(options: Signalled = {}): Promise<ClusterDescription> {
-    return this.#post("undelete", {}, { ...options, isRepeatable: true });
+  undelete({ signal }: Signalled = {}): Promise<ClusterDescription> {
+    return this.#connection.ask("POST", `${this.#path}/undelete`, { json: {}, signal, isRepeatable: true });
   }
 
   /**
@@ -91,7 +87,7 @@ export class Cluster {
    * @example const { leader, members } = await cluster.status();
    */
   status({ timeoutMs, signal }: Signalled & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
-    return ask(this.#connection, { path: this.#path, query: { timeout_ms: timeoutMs }, signal });
+    return this.#connection.ask("GET", this.#path, { query: { timeout_ms: timeoutMs }, signal });
   }
 
   /**
@@ -107,11 +103,7 @@ export class Cluster {
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
   tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
-    return listed(this.#connection, "tenants", {
-      path: `${this.#path}/tenants`,
-      query: { limit: undefined },
-      signal,
-    });
+    return this.#connection.list("tenants", `${this.#path}/tenants`, { query: { limit: undefined }, signal });
   }
 
   /**
@@ -119,7 +111,7 @@ export class Cluster {
    * @example const { bytes, limits } = await cluster.tenant("acme/");
    */
   tenant(prefix: string, { signal }: Signalled = {}): Promise<Tenant> {
-    return ask(this.#connection, { path: `${this.#path}/tenants/${encodeURIComponent(prefix)}`, signal });
+    return this.#connection.ask("GET", `${this.#path}/tenants/${encodeURIComponent(prefix)}`, { signal });
   }
 
   /**
@@ -128,33 +120,26 @@ export class Cluster {
    */
   limit(prefix: string, limits: Partial<Limits>, { signal }: Signalled = {}): Promise<Limits> {
     const path = `${this.#path}/tenants/${encodeURIComponent(prefix)}/limits`;
-    return ask(this.#connection, {
-      method: "PUT",
-      path,
-      json: limitsJson(limits),
-      isRepeatable: true,
-      signal,
-    });
+    return this.#connection.ask("PUT", path, { json: limitsJson(limits), signal, isRepeatable: true });
   }
 
   /**
    * Adds, removes or replaces members while the cluster serves. New members first receive the log.
    * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
-  changeMembers(
-    { add, remove, expectedIndex }: MembersChange,
-    options: Signalled = {},
-  ): Promise<MembersChanged> {
-    const json = { add, remove, expected_index: expectedIndex };
-    return this.#post("members", json, { ...options, isRepeatable: expectedIndex !== undefined });
+  changeMembers(change: MembersChange, { signal }: Signalled = {}): Promise<MembersChanged> {
+    const json = { add: change.add, remove: change.remove, expected_index: change.expectedIndex };
+    const isRepeatable = change.expectedIndex !== undefined;
+    return this.#connection.ask("POST", `${this.#path}/members`, { json, signal, isRepeatable });
   }
 
   /**
    * Makes a member the leader. Nothing is lost; appends wait for a moment.
    * @example await cluster.transfer(2);
    */
-  transfer(node: number, options: Signalled = {}): Promise<Leadership> {
-    return this.#post("leader", { node }, { ...options, isRepeatable: true });
+  transfer(node: number, { signal }: Signalled = {}): Promise<Leadership> {
+    const path = `${this.#path}/leader`;
+    return this.#connection.ask("POST", path, { json: { node }, signal, isRepeatable: true });
   }
 
   /**
@@ -166,21 +151,11 @@ export class Cluster {
    */
   recover(
     survivor: number,
-    {
-      lost,
-      acceptDataLoss,
-      ...options
-    }: Signalled & { readonly lost: readonly number[]; readonly acceptDataLoss: true },
+    options: Signalled & { readonly lost: readonly number[]; readonly acceptDataLoss: true },
   ): Promise<Recovered> {
-    return this.#post(`members/${survivor}/recover`, { lost, accept_data_loss: acceptDataLoss }, options);
-  }
-
-  #post<T>(
-    below: string,
-    json: object,
-    options: Signalled & { readonly isRepeatable?: boolean },
-  ): Promise<T> {
-    return ask(this.#connection, { method: "POST", path: `${this.#path}/${below}`, json, ...options });
+    const { lost, acceptDataLoss, signal } = options;
+    const json = { lost, accept_data_loss: acceptDataLoss };
+    return this.#connection.ask("POST", `${this.#path}/members/${survivor}/recover`, { json, signal });
   }
 }
 

@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { isProblem, TimberlineError } from "./errors.ts";
+import { TimberlineError } from "./errors.ts";
 
 /** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
 export interface LogRecord<Json = unknown> {
@@ -30,73 +30,56 @@ export type RecordInput<Json = unknown> = WithHeaders &
   );
 
 /** A record as the API gives it. */
-export interface WireRecord {
-  readonly seq: number;
-  readonly timestamp: number;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly json?: unknown;
-  readonly data?: string;
+export interface WireRecord extends Omit<LogRecord, "bytes"> {
   readonly base64?: string;
 }
 
-/** Turns records into the JSON of the API, and back. With a schema it checks each value in both directions. */
-export class Codec<In, Out> {
-  readonly #schema: StandardSchemaV1<In, Out> | undefined;
+/** The schema of a log, if it has one. It checks each value in both directions. */
+export type Schema<In, Out = unknown> = StandardSchemaV1<In, Out> | undefined;
 
-  constructor(schema?: StandardSchemaV1<In, Out>) {
-    this.#schema = schema;
-  }
+/**
+ * The JSON text of each record of a batch. A value is stored as it was given, not as the schema transforms it. Throws
+ * the problem `invalid-value`.
+ */
+export async function encodeBatch<In>(
+  schema: Schema<In>,
+  records: readonly RecordInput<In>[],
+): Promise<string[]> {
+  if (schema !== undefined) await Promise.all(records.map((record) => parsed(schema, jsonOf(record), null)));
+  return records.map((record) => encoded(record as Partial<LogRecord>));
+}
 
-  /**
-   * The JSON text of each record of a batch. A value is stored as it was given, not as the schema transforms it. Throws
-   * the problem `invalid-value`.
-   */
-  async encode(records: readonly RecordInput<In>[]): Promise<readonly string[]> {
-    const schema = this.#schema;
-    if (schema !== undefined)
-      await Promise.all(
-        records.map((record) => parsed(schema, "json" in record ? record.json : undefined, null)),
-      );
-    return records.map((record) => encoded(record as Partial<LogRecord>));
-  }
+/** The JSON text of one record, at once. Throws `invalid-value`, and a `TypeError` if the schema is asynchronous. */
+export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
+  const result = schema?.["~standard"].validate(jsonOf(record));
+  if (result instanceof Promise) throw new TypeError("A producer needs a schema that is not asynchronous.");
+  if (result !== undefined) checked(result, null);
+  return encoded(record as Partial<LogRecord>);
+}
 
-  /** The JSON text of one record, at once. Throws `invalid-value`, and a `TypeError` if the schema is asynchronous. */
-  encodeOne(record: RecordInput<In>): string {
-    const result = this.#schema?.["~standard"].validate("json" in record ? record.json : undefined);
-    if (result instanceof Promise) throw new TypeError("A producer needs a schema that is not asynchronous.");
-    if (result !== undefined) checked(result, null);
-    return encoded(record as Partial<LogRecord>);
-  }
+const jsonOf = (record: object): unknown => ("json" in record ? record.json : undefined);
 
-  /** Decodes records that were read. Throws the problem `invalid-value`. */
-  async decode(records: readonly WireRecord[]): Promise<readonly LogRecord<Out>[]> {
-    const schema = this.#schema;
-    if (schema === undefined) return records.map((record) => decoded(record, record.json as Out));
-    return Promise.all(
-      records.map(async (record) => decoded(record, await parsed(schema, record.json, record.seq))),
-    );
-  }
+/** Decodes records that were read. Throws the problem `invalid-value`. */
+export async function decode<Out>(
+  schema: Schema<unknown, Out>,
+  records: readonly WireRecord[],
+): Promise<LogRecord<Out>[]> {
+  if (schema === undefined) return records.map((record) => decoded(record, record.json as Out));
+  return Promise.all(
+    records.map(async (record) => decoded(record, await parsed(schema, record.json, record.seq))),
+  );
 }
 
 /** Decodes pages, and skips empty ones. If a record does not fit the schema, the reader first gets all records before it. */
-export async function* decodedPages<Out>(
-  codec: Pick<Codec<never, Out>, "decode">,
-  pages: AsyncIterable<readonly WireRecord[]>,
+export async function* decodePages<Out>(
+  schema: Schema<unknown, Out>,
+  pages: AsyncIterable<{ readonly records: readonly WireRecord[] }>,
 ): AsyncGenerator<readonly LogRecord<Out>[], void, undefined> {
-  for await (const records of pages) if (records.length > 0) yield* decodedPage(codec, records);
-}
-
-async function* decodedPage<Out>(
-  codec: Pick<Codec<never, Out>, "decode">,
-  records: readonly WireRecord[],
-): AsyncGenerator<readonly LogRecord<Out>[], void, undefined> {
-  try {
-    yield await codec.decode(records);
-  } catch (error) {
-    const bad = isProblem(error, "invalid-value") ? error.problem.seq : null;
-    const before = records.filter(({ seq }) => bad !== null && seq < bad);
-    if (before.length > 0) yield* decodedPage(codec, before);
-    throw error;
+  for await (const { records } of pages) {
+    const page = await decode(schema, records).catch(() => null);
+    // One by one, the first record that does not fit throws in its turn.
+    if (page === null) for (const record of records) yield decode(schema, [record]);
+    else if (page.length > 0) yield page;
   }
 }
 

@@ -1,4 +1,4 @@
-import { type CamelCased, camelCased, isProblem, OutcomeUnknownError, type Problem } from "./errors.ts";
+import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
   type Answer,
   answerTo,
@@ -16,6 +16,8 @@ const attemptMs = 15_000;
 /** The slowest upload that an attempt waits for, bytes per ms. The server allows the same pace for its largest body. */
 const uploadPace = 32;
 const retryForMs = 60_000;
+/** The most items in one page of a list. */
+const listedMax = 1_000;
 
 /**
  * Keeps Next.js from caching each `GET`. Workers with an old compatibility date refuse the option `cache`, and their `Request`
@@ -47,6 +49,12 @@ export interface Call {
   readonly history?: History | undefined;
   /** How long the server may wait before it answers, ms. */
   readonly waitMs?: number;
+}
+
+/** A request whose body and answer are JSON. */
+interface Question extends Omit<Call, "method" | "path" | "body"> {
+  /** The body, in the names of the API. */
+  readonly json?: object | undefined;
 }
 
 /** Sends requests to one cluster, and repeats them as long as that is safe and may help. */
@@ -93,6 +101,30 @@ export class Connection {
   /** The JSON of the answer; undefined: the body is empty. Throws as `request` does. */
   json<T>(call: Call): Promise<T> {
     return this.request(call, ({ text }) => (text === "" ? undefined : JSON.parse(text)) as T);
+  }
+
+  /** The JSON of the answer, with its names in camel case. Throws as `request` does. */
+  async ask<T>(method: string, path: string, { json, ...question }: Question = {}): Promise<T> {
+    const body = json && {
+      headers: { ...question.headers, "Content-Type": "application/json" },
+      body: JSON.stringify(json),
+    };
+    return camelCased(await this.json({ method, path, ...question, ...body })) as T;
+  }
+
+  /** All items of a list that the API gives in pages. `name` is the field that holds them. */
+  async *list<Item>(
+    name: string,
+    path: string,
+    { query, signal }: Question,
+  ): AsyncGenerator<Item, void, undefined> {
+    let cursor: string | undefined;
+    do {
+      const question = { query: { limit: listedMax, ...query, cursor }, signal };
+      const page = await this.ask<Readonly<Record<string, unknown>>>("GET", path, question);
+      yield* page[name] as readonly Item[];
+      cursor = (page.cursor as string | null) ?? undefined;
+    } while (cursor !== undefined);
   }
 
   /**
@@ -152,7 +184,9 @@ export class Connection {
       if ("value" in result) return result.value;
       const { fate, error, retryAfterMs } = result;
       if (fate !== "unknown") history.isUncertain = isUncertain;
-      if (this.#mayRefresh(error.problem, refusedToken)) {
+      // The refused token may just be old, so each request asks the token function once for a new one.
+      const mayRefresh = typeof this.options.token === "function" && refusedToken === undefined;
+      if (mayRefresh && error.problem.kind === "unauthorized") {
         refusedToken = token;
         continue;
       }
@@ -161,11 +195,6 @@ export class Connection {
       if (!isSafe || performance.now() + waitMs > deadline) throw error;
       await pause(waitMs, signal);
     }
-  }
-
-  /** Whether to ask the token function for a new token. The refused token may just be old, so each request asks once. */
-  #mayRefresh({ kind }: Problem, refused: string | undefined): boolean {
-    return kind === "unauthorized" && typeof this.options.token === "function" && refused === undefined;
   }
 
   async #attempt<T>(
@@ -201,40 +230,4 @@ export class Connection {
 export function logPath(name: string, below?: string): string {
   const path = `logs/${encodeURIComponent(name)}`;
   return below === undefined ? path : `${path}/${below}`;
-}
-
-interface Question extends Omit<Call, "body"> {
-  /** The body, in the names of the API. */
-  readonly json?: object | undefined;
-}
-
-/** The JSON of the answer, with its names in camel case. Throws as `Connection.request` does. */
-export async function ask<T>(connection: Connection, { json, headers, ...call }: Question): Promise<T> {
-  const body = json && {
-    headers: { ...headers, "Content-Type": "application/json" },
-    body: JSON.stringify(json),
-  };
-  return camelCased(
-    await connection.json<CamelCased<T>>({ ...(headers && { headers }), ...call, ...body }),
-  ) as T;
-}
-
-/** The most items in one page of a list. */
-const limit = 1_000;
-
-/** All items of a list that the API gives in pages. `name` is the field that holds them. */
-export async function* listed<Item>(
-  connection: Connection,
-  name: string,
-  { query, ...call }: Call,
-): AsyncGenerator<Item, void, undefined> {
-  let cursor: string | undefined;
-  do {
-    const page = await ask<Readonly<Record<string, unknown>>>(connection, {
-      ...call,
-      query: { limit, ...query, cursor },
-    });
-    yield* page[name] as readonly Item[];
-    cursor = (page.cursor as string | null) ?? undefined;
-  } while (cursor !== undefined);
 }

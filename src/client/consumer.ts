@@ -1,4 +1,4 @@
-import { ask, type Connection } from "./connection.ts";
+import type { Connection } from "./connection.ts";
 import type { Signalled } from "./options.ts";
 
 /** A stored position in a log, which workers share. */
@@ -41,7 +41,7 @@ export class Consumer {
    * @example const { position, lease } = await consumer.get();
    */
   get(options: Signalled = {}): Promise<ConsumerState> {
-    return ask(this.#connection, { path: this.#path, ...options });
+    return this.#connection.ask("GET", this.#path, options);
   }
 
   /**
@@ -58,7 +58,7 @@ export class Consumer {
    * @example await consumer.delete();
    */
   delete(options: Signalled = {}): Promise<void> {
-    return ask(this.#connection, { method: "DELETE", path: this.#path, ...options });
+    return this.#connection.ask("DELETE", this.#path, options);
   }
 
   /**
@@ -70,10 +70,7 @@ export class Consumer {
    */
   write(change: ConsumerChange, version?: number, options: Signalled = {}): Promise<ConsumerState> {
     const condition = version === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
-    return ask(this.#connection, {
-      ...{ method: "PUT", path: this.#path, json: change, isRepeatable: version !== undefined },
-      ...(version === undefined ? {} : { headers: condition }),
-      ...options,
-    });
+    const conditional = version === undefined ? {} : { headers: condition, isRepeatable: true };
+    return this.#connection.ask("PUT", this.#path, { json: change, ...conditional, ...options });
   }
 }

@@ -9,148 +9,6 @@ import { Socket, webSocketOf } from "./socket.ts";
 /** If no session can be opened, at most this share of the time goes into new attempts. */
 const shareForAttempts = 0.1;
 
-/** Where a log is. */
-export interface LogHome {
-  readonly connection: Connection;
-  readonly name: string;
-}
-
-interface DeliveryOptions {
-  readonly home: LogHome;
-  readonly numbering: Numbering;
-  readonly backlog: Backlog;
-  readonly signal: AbortSignal;
-  /** Called when records are not stored, or may not be. */
-  readonly failed: (error: unknown) => void;
-}
-
-/**
- * Appends the batches of a backlog in their order, each exactly once.
- *
- * A session has many batches under way, and ends if anything goes wrong. Then the first batch goes alone, over HTTP, until its
- * outcome is known. The next session sends all others again, under the same numbers.
- *
- * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored, and the later batches
- * get numbers of a new epoch. The log then refuses any batch of the old epoch that arrives late.
- */
-export class Delivery {
-  readonly #options: DeliveryOptions;
-  #isAtWork = false;
-  #session: AppendSession | null = null;
-  #sessionAfter = 0;
-  /** The error that has ended the delivery. */
-  #end: { readonly error: unknown } | null = null;
-
-  constructor(options: DeliveryOptions) {
-    this.#options = options;
-  }
-
-  get hasEnded(): boolean {
-    return this.#end !== null;
-  }
-
-  /** Appends the batches that are ready. */
-  wake(): void {
-    this.#session?.send();
-    if (!this.#isAtWork) void this.#work();
-  }
-
-  async #work(): Promise<void> {
-    const { backlog, signal } = this.#options;
-    this.#isAtWork = true;
-    try {
-      while (backlog.batches.length > 0) {
-        signal.throwIfAborted();
-        if (this.#end !== null) throw this.#end.error;
-        await this.#appendMany();
-        const [first] = backlog.batches;
-        if (first !== undefined) await this.#appendAlone(first);
-      }
-    } catch (error) {
-      this.#stop(error);
-    }
-    this.#isAtWork = false;
-  }
-
-  /** Appends over a session, until anything goes wrong in it. */
-  async #appendMany(): Promise<void> {
-    const { home, backlog, numbering, signal } = this.#options;
-    const { connection, name: log } = home;
-    const startedAt = performance.now();
-    if (webSocketOf(connection.options) === null || startedAt < this.#sessionAfter) return;
-    const socket = await Socket.to<SessionAnswer>(connection, "sessions", { log }, signal).catch(() => null);
-    if (socket !== null) {
-      const stored = (appended: Appended): void => this.#stored(appended);
-      this.#session = new AppendSession({ socket, log, backlog, numbering, stored });
-    }
-    try {
-      const hasBegun = await this.#session?.run();
-      const now = performance.now();
-      if (hasBegun !== true) this.#sessionAfter = now + (now - startedAt) / shareForAttempts;
-    } finally {
-      this.#session = null;
-    }
-    signal.throwIfAborted();
-  }
-
-  /** Appends the first batch over HTTP, until its outcome is known. */
-  async #appendAlone(first: Batch): Promise<void> {
-    const { home, numbering, signal } = this.#options;
-    const records = [first.seal()];
-    const options = { ...numbering.terms(0, first), signal, history: first };
-    try {
-      this.#stored(await appendBatch(home.connection, home.name, records, numbering.batch(0), options));
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!(error instanceof TimberlineError) || error instanceof OutcomeUnknownError) throw error;
-      this.#refused(error);
-    }
-  }
-
-  /** Called when the first batch is stored. */
-  #stored(appended: Appended): void {
-    const { backlog, home, numbering } = this.#options;
-    home.connection.saw(appended.index);
-    numbering.advance();
-    backlog.pass(appended);
-  }
-
-  /** Handles a refusal of the first batch. Throws the error if it ends the producer. */
-  #refused(error: TimberlineError): void {
-    const { backlog, numbering, failed } = this.#options;
-    if (isProblem(error, "batch-trimmed")) {
-      // The batch was stored, but its place is no longer known.
-      numbering.advance();
-      backlog.fail(error);
-      return;
-    }
-    for (const batch of backlog.batches) batch.isUncertain = false;
-    if (isUnfit(error.problem)) {
-      failed(error);
-      backlog.fail(error);
-      numbering.renew();
-    } else if (isProblem(error, "producer-sequence-gap")) {
-      // The log has forgotten the producer: it was deleted and created again, or trimmed long ago.
-      numbering.renew();
-    } else if (isProblem(error, "stale-producer-epoch") && numbering.isOfPredecessor(error.problem.epoch)) {
-      numbering.renew(error.problem.epoch);
-    } else {
-      throw error;
-    }
-  }
-
-  #stop(error: unknown): void {
-    const { backlog, failed } = this.#options;
-    const cause = error instanceof OutcomeUnknownError ? error.cause : error;
-    this.#end ??= { error: cause };
-    for (const { isUncertain } of backlog.batches.slice()) {
-      const failure = isUncertain ? new OutcomeUnknownError(cause) : cause;
-      failed(failure);
-      backlog.fail(failure);
-    }
-  }
-}
-
 interface Welcome {
   readonly kind: "welcome";
   readonly requests_max: number;
@@ -164,6 +22,13 @@ type SessionAnswer =
   | (Appended & { readonly kind: "appended" })
   | { readonly kind: "error"; readonly problem: unknown };
 
+/** A session that has begun. */
+interface Session extends Welcome {
+  readonly socket: Socket<SessionAnswer>;
+  /** The number of batches under way. They are the first ones of the backlog. */
+  sent: number;
+}
+
 /** The most bytes under way. More is not faster, and other clients of the cluster need room too. */
 const windowBytes = 2_097_152;
 
@@ -176,80 +41,155 @@ const openingMs = 5_000;
 /** How long a session may leave a batch without an answer, ms. The server gives up sooner. */
 const patienceMs = 30_000;
 
-interface AppendSessionOptions {
-  readonly socket: Socket<SessionAnswer>;
-  /** The log's name. */
-  readonly log: string;
-  readonly backlog: Backlog;
-  readonly numbering: Numbering;
-  /** Takes the answer to the first batch, and removes that batch from the backlog. */
-  readonly stored: (appended: Appended) => void;
-}
+/**
+ * Appends the batches of a backlog in their order, each exactly once.
+ *
+ * A session has many batches under way, and ends if anything goes wrong. Then the first batch goes alone, over HTTP, until its
+ * outcome is known. The next session sends all others again, under the same numbers.
+ *
+ * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored, and the later batches
+ * get numbers of a new epoch. The log then refuses any batch of the old epoch that arrives late.
+ */
+export class Delivery {
+  readonly #connection: Connection;
+  readonly #log: string;
+  readonly #backlog: Backlog;
+  readonly #numbering: Numbering;
+  readonly #signal: AbortSignal;
+  #isAtWork = false;
+  #session: Session | null = null;
+  #sessionAfter = 0;
+  /** The error that has ended the delivery. */
+  #end: { readonly error: unknown } | null = null;
+  /** The first failure that was not thrown yet. */
+  #failure: { readonly error: unknown } | null = null;
 
-/** Appends the batches of a backlog over one session, many at a time, until anything goes wrong. */
-class AppendSession {
-  readonly #options: AppendSessionOptions;
-  #welcome: Welcome | null = null;
-  /** The number of batches under way. They are the first ones of the backlog. */
-  #sent = 0;
-
-  constructor(options: AppendSessionOptions) {
-    this.#options = options;
+  constructor(
+    connection: Connection,
+    log: string,
+    backlog: Backlog,
+    numbering: Numbering,
+    signal: AbortSignal,
+  ) {
+    this.#connection = connection;
+    this.#log = log;
+    this.#backlog = backlog;
+    this.#numbering = numbering;
+    this.#signal = signal;
   }
 
-  /** Runs the session to its end, and marks the sent batches without an answer as uncertain. False: it never began. */
-  async run(): Promise<boolean> {
-    const { socket, backlog, stored } = this.#options;
-    const watch = this.#watch();
-    const opening = setTimeout(socket.close, openingMs);
-    let answer = await socket.next();
-    clearTimeout(opening);
+  get hasEnded(): boolean {
+    return this.#end !== null;
+  }
+
+  /** Notes that records are not stored, or may not be. */
+  note(error: unknown): void {
+    this.#failure ??= { error };
+  }
+
+  /** Throws the first failure that was noted since the last call. */
+  throwIfFailed(): void {
+    const failure = this.#failure;
+    this.#failure = null;
+    if (failure !== null) throw failure.error;
+  }
+
+  /** Appends the batches that are ready. */
+  wake(): void {
+    if (this.#session !== null) this.#send(this.#session);
+    if (!this.#isAtWork) void this.#work();
+  }
+
+  async #work(): Promise<void> {
+    const { batches } = this.#backlog;
+    this.#isAtWork = true;
     try {
-      if (answer?.kind !== "welcome") return false;
-      this.#welcome = answer;
-      this.send();
+      while (batches.length > 0) {
+        this.#signal.throwIfAborted();
+        if (this.#end !== null) throw this.#end.error;
+        await this.#appendMany();
+        const [first] = batches;
+        if (first !== undefined) await this.#appendAlone(first);
+      }
+    } catch (error) {
+      this.#stop(error);
+    }
+    this.#isAtWork = false;
+  }
+
+  /** Appends over a session, until anything goes wrong in it. */
+  async #appendMany(): Promise<void> {
+    const startedAt = performance.now();
+    if (webSocketOf(this.#connection.options) === null || startedAt < this.#sessionAfter) return;
+    const session = await this.#open().catch(() => null);
+    const now = performance.now();
+    if (session === null) this.#sessionAfter = now + (now - startedAt) / shareForAttempts;
+    else await this.#run(session);
+    this.#signal.throwIfAborted();
+  }
+
+  /** Opens a session. Null: it has not begun in time. */
+  async #open(): Promise<Session | null> {
+    const socket = await Socket.to<SessionAnswer>(
+      this.#connection,
+      "sessions",
+      { log: this.#log },
+      this.#signal,
+    );
+    const opening = setTimeout(socket.close, openingMs);
+    const answer = await socket.next().catch(() => null);
+    clearTimeout(opening);
+    if (answer?.kind === "welcome") return { ...answer, socket, sent: 0 };
+    socket.close();
+    return null;
+  }
+
+  /** Runs a session to its end, and marks the sent batches without an answer as uncertain. */
+  async #run(session: Session): Promise<void> {
+    const { socket } = session;
+    const watch = this.#watch(socket);
+    let answer: SessionAnswer | null = null;
+    this.#session = session;
+    try {
+      this.#send(session);
       for (answer = await socket.next(); answer?.kind === "appended"; answer = await socket.next()) {
         this.#assertOwn(answer);
-        stored(answer);
-        this.#sent = lowered(this.#sent, 1, "the batches under way");
-        this.send();
+        this.#stored(answer);
+        session.sent = lowered(session.sent, 1, "the batches under way");
+        this.#send(session);
       }
-      return true;
     } finally {
+      this.#session = null;
       clearInterval(watch);
       socket.close();
       const isRefused = answer?.kind === "error" && saysNothingHappened(answer.problem);
-      for (const batch of backlog.batches.slice(isRefused ? 1 : 0, this.#sent)) batch.isUncertain = true;
+      for (const batch of this.#backlog.batches.slice(isRefused ? 1 : 0, session.sent))
+        batch.isUncertain = true;
     }
   }
 
   /** Sends the batches that are ready, as far as there is room. */
-  send(): void {
-    for (let next = this.#next(); next !== undefined; next = this.#next()) {
-      this.#options.socket.send(this.#message(next, this.#sent));
-      this.#sent += 1;
+  #send(session: Session): void {
+    for (let next = this.#next(session); next !== undefined; next = this.#next(session)) {
+      const id = session.sent;
+      const terms = apiTerms(this.#numbering.terms(id, next));
+      const producer = this.#numbering.batch(id);
+      const head = JSON.stringify({ kind: "append", id, log: this.#log, producer, ...terms });
+      session.socket.send(`${head.slice(0, -1)},"records":[${next.seal()}]}`);
+      session.sent += 1;
     }
   }
 
-  #next(): Batch | undefined {
-    const { socket, backlog } = this.#options;
-    const next = backlog.batches[this.#sent];
-    if (this.#welcome === null || next?.isReady !== true) return undefined;
-    const { requests_max, characters_max, message_characters_max } = this.#welcome;
-    const bytes = backlog.batches.slice(0, this.#sent).reduce((sum, batch) => sum + batch.bytes, next.bytes);
+  #next({ socket, sent, requests_max, characters_max, message_characters_max }: Session): Batch | undefined {
+    const { batches } = this.#backlog;
+    const next = batches[sent];
+    if (next?.isReady !== true) return undefined;
+    const bytes = batches.slice(0, sent).reduce((sum, batch) => sum + batch.bytes, next.bytes);
     const isTooLong = next.bytes + envelopeLength > message_characters_max;
     // No session takes this batch, so it must go over HTTP.
-    if (isTooLong && this.#sent === 0) socket.close();
-    const hasRoom = this.#sent < requests_max && bytes <= Math.min(windowBytes, characters_max / 2);
-    return !isTooLong && (hasRoom || this.#sent === 0) ? next : undefined;
-  }
-
-  #message(batch: Batch, at: number): string {
-    const { log, numbering } = this.#options;
-    const terms = apiTerms(numbering.terms(at, batch));
-    const producer = numbering.batch(at);
-    const head = JSON.stringify({ kind: "append", id: at, log, producer, ...terms });
-    return `${head.slice(0, -1)},"records":[${batch.seal()}]}`;
+    if (isTooLong && sent === 0) socket.close();
+    const hasRoom = sent < requests_max && bytes <= Math.min(windowBytes, characters_max / 2);
+    return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
   }
 
   /**
@@ -257,21 +197,76 @@ class AppendSession {
    * this, because over HTTP the server may have tried twice.
    */
   #assertOwn({ duplicate }: Appended): void {
-    const { backlog, numbering } = this.#options;
-    if (!duplicate || backlog.batches[0]?.isUncertain !== false) return;
+    if (!duplicate || this.#backlog.batches[0]?.isUncertain !== false) return;
     const detail = "Another producer of this name has the same epoch.";
-    const { epoch } = numbering.batch(0);
+    const { epoch } = this.#numbering.batch(0);
     throw new TimberlineError({ kind: "stale-producer-epoch", status: 403, detail, epoch });
   }
 
-  #watch(): ReturnType<typeof setInterval> {
-    const { socket, backlog } = this.#options;
+  /** Closes the socket if a batch gets no answer for too long. */
+  #watch(socket: Socket<SessionAnswer>): ReturnType<typeof setInterval> {
     let oldest: Batch | undefined;
     return setInterval(() => {
-      const [first] = backlog.batches;
+      const [first] = this.#backlog.batches;
       if (first !== undefined && first === oldest) socket.close();
       oldest = first;
     }, patienceMs);
+  }
+
+  /** Appends the first batch over HTTP, until its outcome is known. */
+  async #appendAlone(first: Batch): Promise<void> {
+    const producer = this.#numbering.batch(0);
+    const options = { ...this.#numbering.terms(0, first), signal: this.#signal, history: first };
+    try {
+      this.#stored(await appendBatch(this.#connection, this.#log, [first.seal()], producer, options));
+    } catch (error) {
+      this.#signal.throwIfAborted();
+      if (!(error instanceof TimberlineError) || error instanceof OutcomeUnknownError) throw error;
+      this.#refused(error);
+    }
+  }
+
+  /** Called when the first batch is stored. */
+  #stored(appended: Appended): void {
+    this.#connection.saw(appended.index);
+    this.#numbering.advance();
+    this.#backlog.shift()?.pass(appended);
+  }
+
+  /** Handles a refusal of the first batch. Throws the error if it ends the producer. */
+  #refused(error: TimberlineError): void {
+    const numbering = this.#numbering;
+    if (isProblem(error, "batch-trimmed")) {
+      // The batch was stored, but its place is no longer known.
+      numbering.advance();
+      this.#backlog.shift()?.fail(error);
+      return;
+    }
+    for (const batch of this.#backlog.batches) batch.isUncertain = false;
+    if (isUnfit(error)) {
+      this.#fail(error);
+      numbering.renew();
+    } else if (isProblem(error, "producer-sequence-gap")) {
+      // The log has forgotten the producer: it was deleted and created again, or trimmed long ago.
+      numbering.renew();
+    } else if (isProblem(error, "stale-producer-epoch") && numbering.isOfPredecessor(error.problem.epoch)) {
+      numbering.renew(error.problem.epoch);
+    } else {
+      throw error;
+    }
+  }
+
+  #stop(error: unknown): void {
+    const cause = error instanceof OutcomeUnknownError ? error.cause : error;
+    this.#end ??= { error: cause };
+    for (const { isUncertain } of this.#backlog.batches.slice())
+      this.#fail(isUncertain ? new OutcomeUnknownError(cause) : cause);
+  }
+
+  /** Makes the first batch fail. */
+  #fail(error: unknown): void {
+    this.note(error);
+    this.#backlog.shift()?.fail(error);
   }
 }
 

@@ -1,4 +1,4 @@
-import { type Problem, problemIn, refusalIn, TimberlineError } from "./errors.ts";
+import { isProblem, type Problem, problemIn, refusalIn, TimberlineError } from "./errors.ts";
 import { whenAborted, within } from "./pause.ts";
 
 /** A failed attempt. `refused`: nothing happened. `later`: nothing happened, try again. `unknown`: it may have happened. */
@@ -41,11 +41,8 @@ export function workerLimitIn({ status, text }: Pick<Answer, "status" | "text">)
  * before. Otherwise the address is probably wrong, and no attempt follows.
  */
 export function unread(answer: Answer, cause: unknown, isKnown: boolean): Failure {
-  return {
-    fate: "unknown",
-    error: unexpected(answer, cause),
-    retryAfterMs: isKnown ? 0 : Number.POSITIVE_INFINITY,
-  };
+  const retryAfterMs = isKnown ? 0 : Number.POSITIVE_INFINITY;
+  return { fate: "unknown", error: unexpected(answer, cause), retryAfterMs };
 }
 
 /** The failure if no answer came. If nothing could be sent, another attempt follows only if `isKnown` (see `unread`). */
@@ -163,19 +160,11 @@ export function leavesOpen({ kind }: Pick<Problem, "kind">): boolean {
  * recognized the batch. They also can't be stored later, because a log only grows.
  */
 export function isConclusive(error: unknown): boolean {
-  if (!(error instanceof TimberlineError)) return false;
-  const { problem } = error;
-  if (problem.kind === "sequence-mismatch") return problem.tail > problem.expectedSeq;
-  return problem.kind === "log-closed" || problem.kind === "batch-trimmed" || isUnfit(problem);
+  if (isProblem(error, "sequence-mismatch")) return error.problem.tail > error.problem.expectedSeq;
+  return isProblem(error, "log-closed", "batch-trimmed") || isUnfit(error);
 }
 
 /** Whether the records are at fault: no attempt to append them succeeds. */
-export function isUnfit({ kind }: Problem): boolean {
-  return unfit.has(kind);
+export function isUnfit(error: unknown): boolean {
+  return isProblem(error, "invalid-body", "too-large", "content-type-mismatch");
 }
-
-const unfit: ReadonlySet<string> = new Set<Problem["kind"]>([
-  "invalid-body",
-  "too-large",
-  "content-type-mismatch",
-]);

@@ -5,8 +5,8 @@ import {
   type ProducerBatch,
   type ProducerPool,
 } from "./appending.ts";
-import { type Codec, decodedPages, type RecordInput, type WireRecord } from "./codec.ts";
-import { ask, type Connection, type History, listed, logPath } from "./connection.ts";
+import { decode, decodePages, encodeBatch, type RecordInput, type Schema } from "./codec.ts";
+import { type Connection, type History, logPath } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
 import type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
@@ -18,22 +18,13 @@ import {
   type PageOptions,
   type ReadOptions,
   Records,
-  readRecords,
+  readPages,
   wirePage,
 } from "./reading.ts";
 import { Tail, type TailOptions } from "./tailing.ts";
 
 /** The state of a log after a change. */
-export interface LogChanged {
-  /** The first record that is not trimmed. */
-  readonly earliest: number;
-  /** The next sequence number. */
-  readonly tail: number;
-  /** The log takes no more records. */
-  readonly closed: boolean;
-  /** Appends with another fencing token are refused; null: there is none. */
-  readonly fencingToken: string | null;
-}
+export type LogChanged = Pick<LogDescription, "earliest" | "tail" | "closed" | "fencingToken">;
 
 /**
  * One log. `In` is the type of the JSON values that are appended, and `Out` the type of the values that are read. Every method
@@ -42,13 +33,13 @@ export interface LogChanged {
 export class Log<In = unknown, Out = In> {
   readonly name: string;
   readonly #connection: Connection;
-  readonly #codec: Codec<In, Out>;
+  readonly #schema: Schema<In, Out>;
   readonly #pool: ProducerPool;
 
-  constructor(name: string, connection: Connection, codec: Codec<In, Out>, pool: ProducerPool) {
+  constructor(name: string, connection: Connection, schema: Schema<In, Out>, pool: ProducerPool) {
     this.name = name;
     this.#connection = connection;
-    this.#codec = codec;
+    this.#schema = schema;
     this.#pool = pool;
   }
 
@@ -62,7 +53,7 @@ export class Log<In = unknown, Out = In> {
     records: RecordInput<In> | readonly RecordInput<In>[],
     options: AppendOptions = {},
   ): Promise<Appended> {
-    const batch = await this.#codec.encode(Array.isArray(records) ? records : [records]);
+    const batch = await encodeBatch(this.#schema, Array.isArray(records) ? records : [records]);
     const send = (producer: ProducerBatch, history?: History): Promise<Appended> =>
       appendBatch(this.#connection, this.name, batch, producer, { ...options, history });
     const { id } = options;
@@ -74,8 +65,7 @@ export class Log<In = unknown, Out = In> {
    * @example await using producer = log.producer({ name: "importer" });
    */
   producer(options: ProducerOptions = {}): Producer<In> {
-    const home = { connection: this.#connection, name: this.name };
-    return new Producer(home, this.#codec, options);
+    return new Producer(this.#connection, this.name, this.#schema, options);
   }
 
   /**
@@ -84,7 +74,7 @@ export class Log<In = unknown, Out = In> {
    */
   async page(options: PageOptions = {}): Promise<Page<Out>> {
     const page = await wirePage(this.#connection, this.#path("records"), options);
-    return { ...page, records: await this.#codec.decode(page.records) };
+    return { ...page, records: await decode(this.#schema, page.records) };
   }
 
   /**
@@ -92,9 +82,9 @@ export class Log<In = unknown, Out = In> {
    * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
    */
   read(options: ReadOptions = {}): Records<Out> {
-    return this.#records(options.signal, (signal) =>
-      readRecords(this.#connection, this.#path("records"), { ...options, signal }),
-    );
+    const pageAt = (place: ReadOptions) => wirePage(this.#connection, this.#path("records"), place);
+    const pages = (signal: AbortSignal) => readPages({ ...options, signal }, pageAt);
+    return new Records((signal) => decodePages(this.#schema, pages(signal)), options.signal);
   }
 
   /**
@@ -104,9 +94,8 @@ export class Log<In = unknown, Out = In> {
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options: TailOptions = {}): Records<Out> {
-    return this.#records(options.signal, (signal) =>
-      new Tail(this.#connection, this.#path("records"), options, signal).pages(),
-    );
+    const tail = (signal: AbortSignal) => new Tail(this.#connection, this.#path("records"), options, signal);
+    return new Records((signal) => decodePages(this.#schema, tail(signal).pages()), options.signal);
   }
 
   /**
@@ -114,10 +103,8 @@ export class Log<In = unknown, Out = In> {
    * @param settings by default, a new log keeps all records
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
-  create(
-    { retention, archive, contentType, ttlS, expiresAt }: LogSettings = {},
-    options: Signalled = {},
-  ): Promise<LogCreated> {
+  create(settings: LogSettings = {}, { signal }: Signalled = {}): Promise<LogCreated> {
+    const { retention, archive, contentType, ttlS, expiresAt } = settings;
     const json = {
       retention: retention && {
         age_ms: retention.ageMs,
@@ -127,7 +114,7 @@ export class Log<In = unknown, Out = In> {
       archive: archive && { after_bytes: archive.afterBytes, after_age_ms: archive.afterAgeMs },
       ...{ content_type: contentType, ttl_s: ttlS, expires_at: expiresAt },
     };
-    return ask(this.#connection, { method: "PUT", path: this.#path(), json, ...options, isRepeatable: true });
+    return this.#connection.ask("PUT", this.#path(), { json, signal, isRepeatable: true });
   }
 
   /**
@@ -137,7 +124,7 @@ export class Log<In = unknown, Out = In> {
   describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
     const { consistency, signal } = options;
     const query = consistencyQuery(this.#connection, consistency);
-    return ask(this.#connection, { path: this.#path(), query, signal });
+    return this.#connection.ask("GET", this.#path(), { query, signal });
   }
 
   /**
@@ -145,24 +132,24 @@ export class Log<In = unknown, Out = In> {
    * @example await log.fork("orders-trial", { until: 100 });
    */
   fork(name: string, { until, signal }: ForkOptions = {}): Promise<LogCreated> {
-    const [path, json] = [logPath(name), { fork: { source: this.name, until } }];
-    return ask(this.#connection, { method: "PUT", path, json, signal, isRepeatable: true });
+    const json = { fork: { source: this.name, until } };
+    return this.#connection.ask("PUT", logPath(name), { json, signal, isRepeatable: true });
   }
 
   /**
    * Drops the records before this sequence number. That can't be undone.
    * @example await log.trim(1_000);
    */
-  trim(before: number, options: Signalled = {}): Promise<LogChanged> {
-    return this.#change("trim", { before }, { ...options, isRepeatable: true });
+  trim(before: number, { signal }: Signalled = {}): Promise<LogChanged> {
+    return this.#connection.ask("POST", this.#path("trim"), { json: { before }, signal, isRepeatable: true });
   }
 
   /**
    * Closes the log: it takes no more records, and its readers learn that it ends. That can't be undone.
    * @example const { tail } = await log.close();
    */
-  close(options: Signalled = {}): Promise<LogChanged> {
-    return this.#change("close", undefined, { ...options, isRepeatable: true });
+  close({ signal }: Signalled = {}): Promise<LogChanged> {
+    return this.#connection.ask("POST", this.#path("close"), { signal, isRepeatable: true });
   }
 
   /**
@@ -173,9 +160,10 @@ export class Log<In = unknown, Out = In> {
    */
   fence(
     token: string | null,
-    { expected, ...options }: Signalled & { readonly expected?: string | null } = {},
+    { expected, signal }: Signalled & { readonly expected?: string | null } = {},
   ): Promise<LogChanged> {
-    return this.#change("fence", { token, expected }, { ...options, isRepeatable: expected === undefined });
+    const question = { json: { token, expected }, signal, isRepeatable: expected === undefined };
+    return this.#connection.ask("POST", this.#path("fence"), question);
   }
 
   /**
@@ -183,7 +171,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.delete();
    */
   delete(options: Signalled = {}): Promise<void> {
-    return ask(this.#connection, { method: "DELETE", path: this.#path(), ...options });
+    return this.#connection.ask("DELETE", this.#path(), options);
   }
 
   /**
@@ -208,27 +196,11 @@ export class Log<In = unknown, Out = In> {
    * All consumers of the log, sorted by name.
    * @example for await (const { name, position } of log.consumers()) console.log(name, position);
    */
-  consumers({
-    consistency,
-    signal,
-  }: Pick<ReadOptions, "consistency" | "signal"> = {}): AsyncGenerator<ConsumerState, void, undefined> {
-    const query = consistencyQuery(this.#connection, consistency);
-    return listed(this.#connection, "consumers", { path: this.#path("consumers"), query, signal });
-  }
-
-  #records(
-    signal: AbortSignal | undefined,
-    begin: (signal: AbortSignal) => AsyncIterable<readonly WireRecord[]>,
-  ): Records<Out> {
-    return new Records((stopped) => decodedPages(this.#codec, begin(stopped)), signal);
-  }
-
-  #change(
-    verb: string,
-    json: object | undefined,
-    options: Signalled & { readonly isRepeatable: boolean },
-  ): Promise<LogChanged> {
-    return ask(this.#connection, { method: "POST", path: this.#path(verb), json, ...options });
+  consumers(
+    options: Pick<ReadOptions, "consistency" | "signal"> = {},
+  ): AsyncGenerator<ConsumerState, void, undefined> {
+    const query = consistencyQuery(this.#connection, options.consistency);
+    return this.#connection.list("consumers", this.#path("consumers"), { query, signal: options.signal });
   }
 
   #path(below?: string): string {
@@ -237,9 +209,7 @@ export class Log<In = unknown, Out = In> {
 }
 
 /** Which records a fork begins with. */
-export interface ForkOptions {
+export interface ForkOptions extends Signalled {
   /** The fork has the records before this sequence number. By default it has all current records. */
   readonly until?: number;
-  /** Aborts the request. The fork may still be made. */
-  readonly signal?: AbortSignal | undefined;
 }

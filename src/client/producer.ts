@@ -1,8 +1,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AppendOptions } from "./appending.ts";
 import { Backlog, type Gathering, type Identity, Numbering, type Place } from "./backlog.ts";
-import type { Codec, RecordInput } from "./codec.ts";
-import { Delivery, type LogHome } from "./delivery.ts";
+import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
+import type { Connection } from "./connection.ts";
+import { Delivery } from "./delivery.ts";
 
 /** Who a producer is, and how it gathers records into batches. */
 export interface ProducerOptions extends Identity, Gathering {
@@ -26,29 +27,20 @@ const room = Promise.resolve();
  * for (const id of [1, 2, 3]) producer.append({ json: { id } });
  */
 export class Producer<In = unknown> implements AsyncDisposable {
-  readonly #codec: Pick<Codec<In, unknown>, "encodeOne">;
+  readonly #schema: Schema<In>;
   readonly #backlog: Backlog;
   readonly #delivery: Delivery;
   /** Ends the session when all is done. */
   readonly #done = new AbortController();
   #isClosed = false;
-  /** The first failure that `flush` has not thrown yet. */
-  #failure: { readonly error: unknown } | null = null;
 
-  constructor(
-    home: LogHome,
-    codec: Pick<Codec<In, unknown>, "encodeOne">,
-    { signal: given, ...options }: ProducerOptions,
-  ) {
+  constructor(connection: Connection, log: string, schema: Schema<In>, options: ProducerOptions) {
     const { signal: done } = this.#done;
-    const signal = given === undefined ? done : AbortSignal.any([given, done]);
+    const signal = options.signal === undefined ? done : AbortSignal.any([options.signal, done]);
     const wake = (): void => this.#delivery.wake();
-    this.#codec = codec;
+    this.#schema = schema;
     this.#backlog = new Backlog(options, wake);
-    this.#delivery = new Delivery({
-      ...{ home, numbering: new Numbering(options), backlog: this.#backlog, signal },
-      failed: (error) => this.#note(error),
-    });
+    this.#delivery = new Delivery(connection, log, this.#backlog, new Numbering({ ...options }), signal);
     signal.addEventListener("abort", wake, { once: true });
   }
 
@@ -66,9 +58,9 @@ export class Producer<In = unknown> implements AsyncDisposable {
     if (this.#isClosed) throw new Error("The producer is closed.");
     let text: string;
     try {
-      text = this.#codec.encodeOne(record);
+      text = encodeRecord(this.#schema, record);
     } catch (error) {
-      this.#note(error);
+      this.#delivery.note(error);
       return rejected(error);
     }
     this.#isClosed = options?.close === true;
@@ -96,9 +88,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
     const last = this.#backlog.batches.at(-1);
     this.#backlog.hurry();
     await last?.settled();
-    const failure = this.#failure;
-    this.#failure = null;
-    if (failure !== null) throw failure.error;
+    this.#delivery.throwIfFailed();
   }
 
   /**
@@ -121,10 +111,6 @@ export class Producer<In = unknown> implements AsyncDisposable {
   async #room(): Promise<void> {
     while (this.#backlog.isFull) await this.#backlog.batches[0]?.settled();
     if (this.#delivery.hasEnded) await this.flush();
-  }
-
-  #note(error: unknown): void {
-    this.#failure ??= { error };
   }
 }
 

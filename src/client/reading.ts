@@ -79,19 +79,17 @@ export interface LinesPage extends Omit<Page, "records" | "complete"> {
 
 /** One page as lines. `path` leads to a log's records, or to its export. */
 export function linesPage(connection: Connection, path: string, options: PageOptions): Promise<LinesPage> {
-  return connection.request(
-    callOf(connection, path, "application/x-ndjson", options),
-    ({ text, headers }) => {
-      const [next, tail] = [headers.get("Timberline-Next"), headers.get("Timberline-Tail")];
-      if (next === null || tail === null) throw new TypeError("It is not a page.");
-      return {
-        records: text.split("\n").slice(0, -1),
-        next: Number(next),
-        tail: Number(tail),
-        closed: headers.get("Timberline-Closed") === "true",
-      };
-    },
-  );
+  const call = callOf(connection, path, "application/x-ndjson", options);
+  return connection.request(call, ({ text, headers }) => {
+    const [next, tail] = [headers.get("Timberline-Next"), headers.get("Timberline-Tail")];
+    if (next === null || tail === null) throw new TypeError("It is not a page.");
+    return {
+      records: text.split("\n").slice(0, -1),
+      next: Number(next),
+      tail: Number(tail),
+      closed: headers.get("Timberline-Closed") === "true",
+    };
+  });
 }
 
 /** All records as lines, page by page. `limit` applies to each page. */
@@ -103,12 +101,8 @@ export function readLines(
   return readPages(options, (place) => linesPage(connection, path, place));
 }
 
-function callOf(
-  connection: Connection,
-  path: string,
-  accept: string,
-  { from, until, limit, maxBytes, waitMs, consistency, signal }: PageOptions,
-): Call {
+function callOf(connection: Connection, path: string, accept: string, options: PageOptions): Call {
+  const { from, until, limit, maxBytes, waitMs, consistency, signal } = options;
   const place = from === undefined ? undefined : fromParameter(from);
   const query = { from: place, until, limit, max_bytes: maxBytes, wait: waitMs };
   return {
@@ -126,18 +120,8 @@ function fromParameter(position: Position): string {
   return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
 }
 
-/** The records of a log, page by page. */
-export async function* readRecords(
-  connection: Connection,
-  path: string,
-  options: ReadOptions,
-): AsyncGenerator<readonly WireRecord[], void, undefined> {
-  for await (const { records } of readPages(options, (place) => wirePage(connection, path, place)))
-    yield records;
-}
-
 /** Pages up to `until`, but not beyond the tail that the log has when the reading begins. `pageAt` asks for one page. */
-async function* readPages<Options extends ReadOptions, Found extends Pick<Page, "next" | "tail">>(
+export async function* readPages<Options extends ReadOptions, Found extends Pick<Page, "next" | "tail">>(
   options: Options,
   pageAt: (options: Options) => Promise<Found>,
 ): AsyncGenerator<Found, void, undefined> {

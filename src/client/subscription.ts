@@ -1,4 +1,4 @@
-import { ask, type Connection } from "./connection.ts";
+import type { Connection } from "./connection.ts";
 import { type CamelCased, isProblem } from "./errors.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
 
@@ -96,9 +96,7 @@ export class Subscription {
     const lease_ttl_ms = lease === undefined ? undefined : toMs(lease);
     const acks = from && Object.entries(from).map(([stream, seq]) => ({ stream, offset: offsetOf(seq) }));
     const json = { ...target, pattern, streams: logs, acks, lease_ttl_ms, description };
-    return stateOf(
-      await ask(this.#connection, { method: "PUT", path: this.#path, json, ...options, isRepeatable: true }),
-    );
+    return stateOf(await this.#connection.ask("PUT", this.#path, { json, ...options, isRepeatable: true }));
   }
 
   /**
@@ -106,7 +104,7 @@ export class Subscription {
    * @example const { status, logs } = await subscription.get();
    */
   async get(options: Signalled = {}): Promise<SubscriptionState> {
-    return stateOf(await ask(this.#connection, { path: this.#path, ...options }));
+    return stateOf(await this.#connection.ask("GET", this.#path, options));
   }
 
   /**
@@ -114,7 +112,7 @@ export class Subscription {
    * @example await subscription.delete();
    */
   async delete(options: Signalled = {}): Promise<void> {
-    await ask(this.#connection, { method: "DELETE", path: this.#path, ...options });
+    await this.#connection.ask("DELETE", this.#path, options);
   }
 
   /**
@@ -122,8 +120,8 @@ export class Subscription {
    * @example await subscription.link(["orders", "refunds"]);
    */
   async link(logs: readonly string[], options: Signalled = {}): Promise<void> {
-    const call = { method: "POST", path: `${this.#path}/streams`, isRepeatable: true };
-    await ask(this.#connection, { ...call, json: { streams: logs }, ...options });
+    const json = { streams: logs };
+    await this.#connection.ask("POST", `${this.#path}/streams`, { json, ...options, isRepeatable: true });
   }
 
   /**
@@ -132,7 +130,7 @@ export class Subscription {
    */
   async unlink(log: string, options: Signalled = {}): Promise<void> {
     const path = `${this.#path}/streams/${encodeURIComponent(log)}`;
-    await ask(this.#connection, { method: "DELETE", path, ...options, isRepeatable: true });
+    await this.#connection.ask("DELETE", path, { ...options, isRepeatable: true });
   }
 
   /**
@@ -140,10 +138,10 @@ export class Subscription {
    * @example const wake = await subscription.claim("worker-1");
    */
   async claim(worker: string, options: Signalled = {}): Promise<Wake | null> {
-    const call = { method: "POST", path: `${this.#path}/claim`, json: { worker }, ...options };
+    const path = `${this.#path}/claim`;
     try {
-      const claim = await ask<CamelCased<WakeReport> & { readonly token: string }>(this.#connection, call);
-      return new Wake(claim, this.#connection, this.id, "ack", claim.token);
+      const claim = await this.#connection.ask<Woken>("POST", path, { json: { worker }, ...options });
+      return new Wake(claim, this.#connection, this.id, "ack");
     } catch (error) {
       if (isProblem(error, "no-pending-work", "already-claimed")) return null;
       throw error;
@@ -151,26 +149,24 @@ export class Subscription {
   }
 }
 
-/** The subscriptions that the token may read, sorted by id. */
-export async function listSubscriptions(
-  connection: Connection,
-  options: Signalled,
-): Promise<readonly SubscriptionListed[]> {
-  const { subscriptions } = await ask<{
-    readonly subscriptions: readonly Omit<SubscriptionReport, "streams">[];
-  }>(connection, { path: "stream/__ds/subscriptions", ...options });
-  return subscriptions.map(({ streamsComplete: logsComplete, wakeStream: wakeLog, ...state }) => ({
-    ...state,
-    ...{ logsComplete, wakeLog },
-  }));
+/** The path of all subscriptions. */
+export const subscriptionsPath = "stream/__ds/subscriptions";
+
+const subscriptionPath = (id: string): string => `${subscriptionsPath}/${encodeURIComponent(id)}`;
+
+/** A subscription of a list, in the client's names. */
+export function listedOf(report: Omit<SubscriptionReport, "streams">): SubscriptionListed {
+  const { streamsComplete: logsComplete, wakeStream: wakeLog, ...state } = report;
+  return { ...state, logsComplete, wakeLog };
 }
 
-function stateOf(report: SubscriptionReport): SubscriptionState {
-  const { streams, streamsComplete: logsComplete, wakeStream: wakeLog, ...state } = report;
-  const logs = streams.map(({ path: name, ackedOffset, linkType }) => ({
-    ...{ name, from: seqOf(ackedOffset), linkType },
+function stateOf({ streams, ...report }: SubscriptionReport): SubscriptionState {
+  const logs = streams.map(({ path, ackedOffset, linkType }) => ({
+    name: path,
+    from: seqOf(ackedOffset),
+    linkType,
   }));
-  return { ...state, logs, logsComplete, wakeLog };
+  return { ...listedOf(report), logs };
 }
 
 /** A range of records that wait for a worker. `Log.read` takes `from` and `until` as they are. */
@@ -183,23 +179,20 @@ export interface WokenLog {
   readonly until: number;
 }
 
-interface WokenStream {
-  readonly path: string;
-  readonly acked_offset: string;
-  readonly tail_offset: string;
-  readonly has_pending: boolean;
-}
-
 /** A wake as the API gives it. */
 export interface WakeReport {
   readonly wake_id: string;
   readonly generation: number;
-  readonly streams: readonly WokenStream[];
+  readonly streams: readonly {
+    readonly path: string;
+    readonly acked_offset: string;
+    readonly tail_offset: string;
+    readonly has_pending: boolean;
+  }[];
 }
 
-function subscriptionPath(id: string): string {
-  return `stream/__ds/subscriptions/${encodeURIComponent(id)}`;
-}
+/** A wake, and the token for its acknowledgements. */
+type Woken = CamelCased<WakeReport> & { readonly token: string };
 
 /** Work that a subscription gives to one worker. Others get it if this worker neither ends nor prolongs the wake in time. */
 export class Wake {
@@ -215,25 +208,17 @@ export class Wake {
   readonly #path: string;
   readonly #token: string;
 
-  /** Acknowledgements are sent with `token` to `route`, below the subscription's path. */
-  constructor(
-    report: CamelCased<WakeReport>,
-    connection: Connection,
-    subscription: string,
-    route: "ack" | "callback",
-    token: string,
-  ) {
+  /** Acknowledgements are sent to `route`, below the subscription's path. */
+  constructor(report: Woken, connection: Connection, subscription: string, route: "ack" | "callback") {
     this.subscription = subscription;
     this.id = report.wakeId;
     this.generation = report.generation;
     this.logs = report.streams
       .filter(({ hasPending }) => hasPending)
-      .map(({ path: name, ackedOffset, tailOffset }) => ({
-        ...{ name, from: seqOf(ackedOffset), until: seqOf(tailOffset) },
-      }));
+      .map((log) => ({ name: log.path, from: seqOf(log.ackedOffset), until: seqOf(log.tailOffset) }));
     this.#connection = connection;
     this.#path = `${subscriptionPath(subscription)}/${route}`;
-    this.#token = token;
+    this.#token = report.token;
   }
 
   /**
@@ -263,9 +248,7 @@ export class Wake {
   }
 
   async #tell(progress: object, options: Signalled): Promise<boolean> {
-    const answer = await ask<{ readonly nextWake: boolean }>(this.#connection, {
-      method: "POST",
-      path: this.#path,
+    const answer = await this.#connection.ask<{ readonly nextWake: boolean }>("POST", this.#path, {
       headers: { Authorization: `Bearer ${this.#token}` },
       json: { wake_id: this.id, generation: this.generation, ...progress },
       ...options,

@@ -3,7 +3,6 @@ import type { WireRecord } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import { isRefusal, TimberlineError } from "./errors.ts";
 import { piecesOf } from "./failure.ts";
-import type { TimberlineOptions } from "./options.ts";
 import { backoffMs, pause, whenAborted } from "./pause.ts";
 import {
   consistencyQuery,
@@ -26,7 +25,10 @@ export interface TailOptions extends Pick<ReadOptions, "consistency" | "signal">
   readonly via?: Way;
 }
 
-type Pages<End> = AsyncGenerator<readonly WireRecord[], End, undefined>;
+/** How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long polls). */
+type Way = "websocket" | "events" | "poll";
+
+type Pages<End> = AsyncGenerator<Pick<WirePage, "records">, End, undefined>;
 
 /** The stored bytes of a page. It is small, so that it also arrives over a slow or unreliable connection. */
 const pageBytes = 65_536;
@@ -37,6 +39,8 @@ const pollMs = 30_000;
  * that lives only for a second.
  */
 const shortMs = 400;
+/** The time after which a better way is tried again, ms. The network may have changed. */
+const retryMs = 600_000;
 
 const followers = { websocket: followSocket, events: followEvents };
 
@@ -51,26 +55,34 @@ export class Tail {
   readonly #path: string;
   readonly #options: TailOptions;
   readonly #signal: AbortSignal;
-  readonly #ways: Ways;
+  /** The ways that this tail tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
+  readonly #ways: readonly Way[];
+  /** How many of the ways have failed although requests work, and when the last one did. */
+  #waysFailed = 0;
+  #wayFailedAt = 0;
   /** The first record that is not read yet. */
   #next = 0;
   #failures = 0;
 
+  /** Throws a `TypeError` if this runtime does not have the way that the options force. */
   constructor(connection: Connection, path: string, options: TailOptions, signal: AbortSignal) {
     this.#connection = connection;
     this.#path = path;
     this.#options = options;
     this.#signal = signal;
-    this.#ways = new Ways(connection.options, options.via);
+    const hasSocket = webSocketOf(connection.options) !== null;
+    if (options.via === "websocket" && !hasSocket) throw new TypeError("There is no WebSocket here.");
+    this.#ways = hasSocket ? ["websocket", "events"] : ["events"];
   }
 
   async *pages(): Pages<void> {
     let page = await this.#page({ from: this.#options.from ?? "tail" });
     for (;;) {
       this.#next = page.next;
-      yield page.records;
+      yield page;
       if (page.closed) return;
-      const way = this.#ways.best;
+      if (performance.now() - this.#wayFailedAt > retryMs) this.#waysFailed = 0;
+      const way = this.#options.via ?? this.#ways[this.#waysFailed] ?? "poll";
       if (way === "poll") page = await this.#poll();
       else if ((yield* this.#follow(way)) === "closed") return;
       else page = await this.#nextPage();
@@ -85,12 +97,16 @@ export class Tail {
     for await (const news of followers[way](this.#connection, this.#path, query, this.#signal)) {
       if (news === "closed") return news;
       // Don't ask for a page: another log may have the name by now.
-      if (news === "deleted") throw deletedError();
+      if (news === "deleted")
+        throw new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
       isOpen = true;
       this.#next = advanced(this.#next, (news.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
-      yield news;
+      yield { records: news };
     }
-    if (!isOpen) this.#ways.leave();
+    if (!isOpen) {
+      this.#waysFailed += 1;
+      this.#wayFailedAt = performance.now();
+    }
     await this.#backOff(beganAt);
     return "lost";
   }
@@ -121,53 +137,15 @@ export class Tail {
   }
 
   async #page(options: PageOptions): Promise<WirePage> {
-    const { consistency } = this.#options;
+    const { consistency = "linearizable" } = this.#options;
     const all = { ...options, maxBytes: pageBytes, signal: this.#signal };
-    const ask = (more: PageOptions): Promise<WirePage> =>
-      wirePage(this.#connection, this.#path, { ...all, ...more });
     try {
-      return await ask(consistency === undefined ? {} : { consistency });
+      return await wirePage(this.#connection, this.#path, { ...all, consistency });
     } catch (error) {
       // A node that lags may not know a new log, or a record that was read elsewhere.
-      if (consistency === "local" && isRefusal(error)) return ask({});
+      if (consistency === "local" && isRefusal(error)) return wirePage(this.#connection, this.#path, all);
       throw error;
     }
-  }
-}
-
-function deletedError(): TimberlineError {
-  return new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
-}
-
-/** How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long polls). */
-type Way = "websocket" | "events" | "poll";
-
-/** The time after which a better way is tried again, ms. The network may have changed. */
-const retryMs = 600_000;
-
-/** The ways that one tail can still try, best first. A proxy may refuse WebSockets, or hold back event streams. */
-class Ways {
-  readonly #all: readonly Way[];
-  #at = 0;
-  #leftAt = 0;
-
-  /** `forced` is the only way to use. Throws a `TypeError` if this runtime does not have it. */
-  constructor(options: TimberlineOptions, forced?: Way) {
-    const hasSocket = webSocketOf(options) !== null;
-    if (forced === "websocket" && !hasSocket) throw new TypeError("There is no WebSocket here.");
-    const all: readonly Way[] = hasSocket ? ["websocket", "events", "poll"] : ["events", "poll"];
-    this.#all = forced === undefined ? all : [forced];
-  }
-
-  get best(): Way {
-    if (performance.now() - this.#leftAt > retryMs) this.#at = 0;
-    return this.#all[this.#at] ?? "poll";
-  }
-
-  /** Goes on to the next way, because the best one failed although requests work. */
-  leave(): void {
-    this.#at = Math.min(this.#at + 1, this.#all.length - 1);
-    this.#leftAt = performance.now();
   }
 }
 

@@ -2,13 +2,19 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
 import type { ClusterDescription } from "./cluster-status.ts";
-import { Codec, fromBase64Url } from "./codec.ts";
-import { ask, Connection, listed, type Query } from "./connection.ts";
+import { fromBase64Url } from "./codec.ts";
+import { Connection, type Query } from "./connection.ts";
 import { Log } from "./log.ts";
 import type { LogDescription } from "./log-description.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 import { consistencyQuery, type ReadOptions } from "./reading.ts";
-import { listSubscriptions, Subscription, type SubscriptionListed } from "./subscription.ts";
+import {
+  listedOf,
+  Subscription,
+  type SubscriptionListed,
+  type SubscriptionReport,
+  subscriptionsPath,
+} from "./subscription.ts";
 
 export interface LogsOptions extends Signalled {
   /** Only logs whose names begin with this. @default all logs that the token allows */
@@ -68,7 +74,7 @@ export class Timberline {
   log(name: string): Log;
   log<In, Out>(name: string, options: { readonly schema: StandardSchemaV1<In, Out> }): Log<In, Out>;
   log<In, Out>(name: string, options: { readonly schema?: StandardSchemaV1<In, Out> } = {}): Log<In, Out> {
-    return new Log(name, this.#connection, new Codec(options.schema), this.#poolOf(name));
+    return new Log(name, this.#connection, options.schema, this.#poolOf(name));
   }
 
   /**
@@ -76,7 +82,7 @@ export class Timberline {
    * @example for await (const { name, tail } of client.logs({ prefix: "orders/" })) console.log(name, tail);
    */
   logs({ signal, ...options }: LogsOptions = {}): AsyncGenerator<LogDescription, void, undefined> {
-    return listed(this.#connection, "logs", { path: "logs", query: logsQuery(options), signal });
+    return this.#connection.list("logs", "logs", { query: logsQuery(options), signal });
   }
 
   /**
@@ -84,21 +90,17 @@ export class Timberline {
    * @example const { logs, cursor } = await client.logsPage({ limit: 50 });
    */
   logsPage({ signal, limit, cursor, consistency, ...options }: LogsPageOptions = {}): Promise<LogsPage> {
-    const query = {
-      ...logsQuery(options),
-      ...consistencyQuery(this.#connection, consistency),
-      limit,
-      cursor,
-    };
-    return ask(this.#connection, { path: "logs", query, signal });
+    const query = { ...logsQuery(options), ...consistencyQuery(this.#connection, consistency) };
+    return this.#connection.ask("GET", "logs", { query: { ...query, limit, cursor }, signal });
   }
 
   /**
    * The subscriptions that the token may read, sorted by id.
    * @example for (const { id, status } of await client.subscriptions()) console.log(id, status);
    */
-  subscriptions(options: Signalled = {}): Promise<readonly SubscriptionListed[]> {
-    return listSubscriptions(this.#connection, options);
+  async subscriptions(options: Signalled = {}): Promise<readonly SubscriptionListed[]> {
+    type List = { readonly subscriptions: readonly Omit<SubscriptionReport, "streams">[] };
+    return (await this.#connection.ask<List>("GET", subscriptionsPath, options)).subscriptions.map(listedOf);
   }
 
   /**
@@ -122,16 +124,12 @@ export class Timberline {
    * @param options `deleted: true`: only the deleted clusters that `undelete` can still bring back
    * @example for (const { name } of await client.clusters()) console.log(name);
    */
-  async clusters({
-    deleted,
-    signal,
-  }: Signalled & { readonly deleted?: boolean } = {}): Promise<readonly ClusterDescription[]> {
-    const answer = ask<{ readonly clusters: readonly ClusterDescription[] }>(this.#main(), {
-      path: "clusters",
-      query: { deleted },
-      signal,
-    });
-    return (await answer).clusters;
+  async clusters(
+    options: Signalled & { readonly deleted?: boolean } = {},
+  ): Promise<readonly ClusterDescription[]> {
+    type List = { readonly clusters: readonly ClusterDescription[] };
+    const { deleted, signal } = options;
+    return (await this.#main().ask<List>("GET", "clusters", { query: { deleted }, signal })).clusters;
   }
 
   /** A connection to `main`, because the paths of all clusters are below it. */

@@ -71,7 +71,7 @@ export async function verifyWebhook(request: Request, options: WebhookOptions): 
   const address = options.webhook ?? request.url;
   if (placeOf(call.webhookUrl) !== placeOf(address))
     throw invalid(`is for the address ${call.webhookUrl}, not for ${address}`);
-  return new Wake(call, connection, call.subscriptionId, "callback", call.callbackToken);
+  return new Wake({ ...call, token: call.callbackToken }, connection, call.subscriptionId, "callback");
 }
 
 /** An address without its scheme, because a proxy may have ended the encryption. */
@@ -87,7 +87,7 @@ async function keyOf(connection: Connection, kid: string): Promise<PublicKey | u
   const key = known?.keys.find((one) => one.kid === kid);
   const ageMs = Date.now() - (known?.fetchedAt ?? 0);
   if (ageMs < (key === undefined ? unknownMs : keysMs)) return key;
-  const { keys } = await connection.json<Pick<KeySet, "keys">>({ path });
+  const { keys } = await connection.ask<Pick<KeySet, "keys">>("GET", path);
   keySets.set(url, { keys, fetchedAt: Date.now() });
   return keys.find((one) => one.kid === kid);
 }
