@@ -1,7 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import type { Command } from "commander";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { Connection } from "../client/connection.ts";
 import { isProblem, type Problem } from "../client/errors.ts";
@@ -9,8 +8,8 @@ import type { Attempt } from "../client/options.ts";
 import { Timberline } from "../client/timberline.ts";
 import { addressIn } from "../local/data-lock.ts";
 import { healthOf, lacksMajority } from "../wording/health.ts";
+import { type GlobalOptions, globalOptions } from "./command.ts";
 import { Failure, sentenceOf } from "./failure.ts";
-import type { GlobalOptions } from "./options.ts";
 import { say } from "./output.ts";
 
 /** The connections of a command to its cluster. */
@@ -24,17 +23,21 @@ export interface Client {
 }
 
 /** The cluster that the options, the environment or the context name. No request is sent. */
-export function connect(command: Command): Client {
-  const target = targetOf(command.optsWithGlobals<GlobalOptions>());
-  // The observer asks once, and prints nothing.
-  const observer = new Timberline({ ...target, retryForMs: 0 }).cluster();
-  const options = { ...target, onAttempt: tellTrouble(() => observer.status()) };
+export function connect(given: GlobalOptions = globalOptions): Client {
+  const target = targetOf(given);
+  const options = { ...target, onAttempt: tellTrouble(target) };
   return {
     target,
     timberline: new Timberline(options),
     connection: new Connection(options),
     main: new Connection({ ...options, cluster: "main" }),
   };
+}
+
+/** The status of a cluster; null if there is none. It asks once, and prints nothing. */
+export function glanceAt(target: Target): Promise<ClusterStatus | null> {
+  const cluster = new Timberline({ ...target, retryForMs: 0 }).cluster();
+  return cluster.status().catch(() => null);
 }
 
 /** Temporary problems, after which the client tries again. */
@@ -54,12 +57,12 @@ const passing: readonly Problem["kind"][] = [
  * Tells the user once per outage that the command tries again. The message comes only after the second attempt, because a write
  * that may have happened is not always sent again. If too few nodes answer, the message comes after the first attempt.
  */
-function tellTrouble(look: () => Promise<ClusterStatus>): (attempt: Attempt) => void {
+function tellTrouble(target: Target): (attempt: Attempt) => void {
   let isTold = false;
   let before: unknown;
   let limited = 0;
   const explain = async (): Promise<void> => {
-    const status = await look().catch(() => null);
+    const status = await glanceAt(target);
     const isOver = before === undefined;
     if (status === null || isOver || isTold || !lacksMajority(status)) return;
     say(`${healthOf(status).text} Trying again.`);
@@ -138,10 +141,10 @@ function chosenContext(name: string | undefined): Context | undefined {
 }
 
 /** A cluster that a user comes back to. */
-export interface Context {
+interface Context {
   readonly url: string;
-  readonly cluster?: string;
-  readonly token?: string;
+  readonly cluster?: string | undefined;
+  readonly token?: string | undefined;
 }
 
 export interface Contexts {

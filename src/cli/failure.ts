@@ -26,6 +26,11 @@ export class Failure extends Error {
   }
 }
 
+export const helpAdvice = "Add --help to see how it is used.";
+
+/** The failure of a command line whose options don't fit together. */
+export const misuse = (message: string) => new Failure(`${message}\n${helpAdvice}`, exitCodes.wrongUsage);
+
 /** Advice for the problems whose own text is written for programs. */
 const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   unreachable: "Check the address, or start a cluster on this machine with `timberline dev`.",

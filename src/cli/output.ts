@@ -3,17 +3,15 @@ import { once } from "node:events";
 import { fstatSync } from "node:fs";
 import { createInterface } from "node:readline/promises";
 import { styleText } from "node:util";
+import { Presets, SingleBar } from "cli-progress";
 import Table from "cli-table3";
-import { type Command, InvalidArgumentError } from "commander";
-import type { Region } from "../client/cluster-status.ts";
-import { elsewhere, misplacedText, places } from "../wording/settings.ts";
 import { visible, visibleLines } from "../wording/text.ts";
+import { globalOptions } from "./command.ts";
 import { exitCodes, Failure } from "./failure.ts";
-import type { GlobalOptions } from "./options.ts";
 
-/** Tells the user something that is not the answer: on standard error, so that programs never read it. */
-export function say(message: string): void {
-  process.stderr.write(`${visibleLines(message)}\n`);
+/** Tells the user something that is not the answer: on standard error, so that programs never read it. Null says nothing. */
+export function say(message: string | null): void {
+  if (message !== null) process.stderr.write(`${visibleLines(message)}\n`);
 }
 
 /** Writes a part of the answer, and waits while its reader is slower. */
@@ -40,19 +38,15 @@ export function endWithReader(): void {
  * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list. Otherwise `text`
  * formats it. Strangers may have written the strings in the value, so they pass through `visible` before `text` gets them.
  */
-export async function answer<T>(command: Command, value: T, text: (value: T) => string): Promise<void> {
-  const lines = isJson(command)
+export async function answer<T>(value: T, text: (value: T) => string): Promise<void> {
+  const lines = globalOptions.json
     ? [value].flat().map((one) => visible(JSON.stringify(one)))
-    : [text(JSON.parse(JSON.stringify(value), allVisible))];
+    : [
+        text(
+          JSON.parse(JSON.stringify(value), (_, part) => (typeof part === "string" ? visible(part) : part)),
+        ),
+      ];
   await write(lines.map((line) => `${line}\n`).join(""));
-}
-
-function allVisible(_: string, part: unknown): unknown {
-  return typeof part === "string" ? visible(part) : part;
-}
-
-export function isJson(command: Command): boolean {
-  return command.optsWithGlobals<GlobalOptions>().json === true;
 }
 
 type Style = Parameters<typeof styleText>[0];
@@ -79,12 +73,12 @@ export function table(head: readonly string[], rows: readonly (readonly (string 
   return lines.toString().replaceAll(/ +$/gm, "");
 }
 
-/** Names and values, one a line. */
-export function pairs(entries: Readonly<Record<string, string | number>>): string {
-  const width = Math.max(...Object.keys(entries).map((name) => name.length));
-  return Object.entries(entries)
-    .map(([name, value]) => `${styled("bold", name.padEnd(width))}  ${value}`)
-    .join("\n");
+/** Names and values, one a line. A name without a value is left out. */
+export function pairs(facts: Readonly<Record<string, string | number | false | null>>): string {
+  const rows = Object.entries(facts).flatMap(([name, value]) =>
+    value ? [[styled("bold", name), value]] : [],
+  );
+  return table([], rows);
 }
 
 /**
@@ -96,20 +90,47 @@ export function onInterrupt(handler: () => void): () => void {
   return () => process.off("SIGINT", handler).off("SIGTERM", handler);
 }
 
-/** Runs work that the same command can continue later. If Ctrl-C ends the program meanwhile, it tells the user so. */
-export async function resumable<T>(body: () => Promise<T>): Promise<T> {
-  const leave = (): void => {
+/** Runs work that can be continued later. If an interruption ends the program meanwhile, it tells the user how. */
+export function resumable<T>(
+  body: () => Promise<T>,
+  how = "Run the same command again to go on.",
+): Promise<T> {
+  const release = onInterrupt(() => {
     // The cursor is still in the line of the progress bar.
     if (process.stderr.isTTY) say("");
-    say("Interrupted. Run the same command again to go on.");
+    say(`Interrupted. ${how}`);
     process.exit(exitCodes.interrupted);
+  });
+  return body().finally(release);
+}
+
+/** Tells that `done` of `total` things are done. */
+export type Progress = (done: number, total: number) => void;
+
+const plainLineMs = 5_000;
+
+/** Shows on standard error how far `body` is: a bar on a terminal, otherwise a line now and then. */
+export function withProgress<T>(
+  verb: string,
+  body: (progress: Progress) => Promise<T>,
+  unit = "records",
+): Promise<T> {
+  const format = `${verb} {bar} {percentage}% | {value}/{total} ${unit} | {eta_formatted} left`;
+  // The bar changes no settings of the terminal, and handles no signals. So Ctrl-C ends the program as always.
+  const terminal = { stream: process.stderr, linewrap: true, gracefulExit: false };
+  const bar = new SingleBar({ format, ...terminal }, Presets.shades_classic);
+  const draw: Progress = (done, total) => {
+    if (!bar.isActive) bar.start(total, done);
+    bar.setTotal(total);
+    bar.update(done);
   };
-  process.once("SIGINT", leave);
-  try {
-    return await body();
-  } finally {
-    process.off("SIGINT", leave);
-  }
+  let shownAt = performance.now();
+  const tell: Progress = (done, total) => {
+    if (performance.now() - shownAt < plainLineMs) return;
+    shownAt = performance.now();
+    say(`${verb} ${done}/${total} ${unit}`);
+  };
+  return body(process.stderr.isTTY ? draw : tell).finally(() => bar.stop());
 }
 
 /** A word of a command line that can be copied into a shell. */
@@ -117,17 +138,8 @@ export function quoted(word: string): string {
   return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** The options of a command that destroys something. */
-export interface Sure {
-  readonly yes?: true;
-}
-
-export function addYes(command: Command): Command {
-  return command.option("-y, --yes", "do not ask");
-}
-
 /** Says what will happen, and asks. Throws `Failure` if the answer is no, or nobody is there to ask. */
-export async function confirm(warning: string, { yes }: Sure): Promise<void> {
+export async function confirm(warning: string, yes: true | undefined): Promise<void> {
   if (yes === true) return;
   if (!process.stdin.isTTY) throw new Failure(`${warning} Add --yes if you want that.`, exitCodes.wrongUsage);
   const said = await ask(`${warning} Go on? (y/N) `);
@@ -143,7 +155,7 @@ export async function confirmByName(name: string, given: string | undefined): Pr
 }
 
 /** One line from the terminal. */
-export async function ask(question: string): Promise<string> {
+async function ask(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   terminal.on("SIGINT", () => process.exit(exitCodes.interrupted));
   try {
@@ -151,23 +163,4 @@ export async function ask(question: string): Promise<string> {
   } finally {
     terminal.close();
   }
-}
-
-const noteOn = (region: string): string =>
-  region in elsewhere ? ` (no objects there: the node starts in ${elsewhere[region]})` : "";
-
-export const regionHelp = `\nRegions:\n${Object.entries(places)
-  .map(([region, place]) => `  ${region.padEnd(8)} ${place}${noteOn(region)}`)
-  .join("\n")}`;
-
-/** Reads regions, one from each argument. */
-export function regions(text: string, others: readonly Region[] = []): readonly Region[] {
-  if (Object.hasOwn(places, text)) return [...others, text as Region];
-  throw new InvalidArgumentError(`The regions are ${Object.keys(places).join(", ")}.`);
-}
-
-/** Warns if new nodes will not live in the regions that were asked for. */
-export function warnOfRegions(wanted: readonly string[]): void {
-  const text = misplacedText(wanted);
-  if (text !== null) say(text);
 }

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Command } from "commander";
+import type { Command } from "commander";
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { checksOf } from "../../src/cli/commands/status.ts";
 import { connect } from "../../src/cli/connect.ts";
@@ -26,7 +26,7 @@ beforeEach(() => {
 function failing(code: string): ReturnType<typeof connect>["timberline"] {
   const cause = Object.assign(new Error(), { code });
   vi.stubGlobal("fetch", () => Promise.reject(new TypeError("fetch failed", { cause })));
-  return connect(new Command()).timberline;
+  return connect({}).timberline;
 }
 
 test("without an address it is the cluster of this machine, and the error says how to start one", async () => {
@@ -58,7 +58,7 @@ test("a cluster that answered before is waited for, and the command says so once
   ];
   vi.stubGlobal("fetch", async () => answers.shift() ?? Promise.reject(new TypeError("fetch failed")));
   const said = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await connect(new Command()).timberline.logs().next();
+  await connect({}).timberline.logs().next();
   expect(said.mock.calls).toEqual([
     ["http://127.0.0.1:8787 does not answer (fetch failed). Trying again.\n"],
   ]);
@@ -70,7 +70,7 @@ test("an answer of another program is shown while the command tries again", asyn
   const answers = [strange(), strange(), Response.json({ logs: [], cursor: null })];
   vi.stubGlobal("fetch", async () => answers.shift());
   const said = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await connect(new Command()).timberline.logs().next();
+  await connect({}).timberline.logs().next();
   expect(said.mock.calls).toEqual([
     ['The answer 500 is not of Timberline: "Internal Server Error". Trying again.\n'],
   ]);
@@ -82,7 +82,7 @@ test("a write that is not sent again after a lost answer is never said to be", a
   const answers = [Response.json(noLeader, { status: 503, headers: { "Retry-After": "0" } })];
   vi.stubGlobal("fetch", async () => answers.shift() ?? Promise.reject(new TypeError("fetch failed")));
   const said = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await expect(connect(new Command()).timberline.log("a").delete()).rejects.toThrow(OutcomeUnknownError);
+  await expect(connect({}).timberline.log("a").delete()).rejects.toThrow(OutcomeUnknownError);
   expect(said.mock.calls).toEqual([["No leader. Trying again.\n"]]);
   said.mockRestore();
 });
@@ -105,7 +105,7 @@ test.each(["members-silent", "archive-unavailable"])("a command says why it wait
   const answers = [silent(), silent(), Response.json({})];
   vi.stubGlobal("fetch", async () => answers.shift());
   const said = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await connect(new Command())
+  await connect({})
     .timberline.cluster()
     .changeMembers({ remove: [2] });
   expect(said.mock.calls).toEqual([["Not now. Trying again.\n"]]);
@@ -115,7 +115,7 @@ test.each(["members-silent", "archive-unavailable"])("a command says why it wait
 test("if Cloudflare does not run the Worker any more today, commands and doctor say so at once", async () => {
   const fetch = vi.fn(async () => new Response("error code: 1027", { status: 429 }));
   vi.stubGlobal("fetch", fetch);
-  const client = connect(new Command());
+  const client = connect({});
   const problem = { kind: "account-limit", accountLimit: { name: "requests" } };
   await expect(client.timberline.log("a").append({ data: "x" })).rejects.toMatchObject({ problem });
   expect(fetch).toHaveBeenCalledOnce();

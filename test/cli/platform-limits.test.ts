@@ -1,4 +1,3 @@
-import { Command } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { checksOf } from "../../src/cli/commands/status.ts";
 import { connect } from "../../src/cli/connect.ts";
@@ -8,7 +7,7 @@ import { done, Receiver } from "../streams/subscriptions/receiver.ts";
 
 const patience = { timeout: 60_000, interval: 50 };
 const cluster = useCluster({ onLog: () => undefined });
-const connected = () => connect(new Command().setOptionValue("url", cluster.url));
+const connected = () => connect({ url: cluster.url });
 
 async function doctor(): Promise<string | undefined> {
   for await (const { what, text } of checksOf(connected(), "0")) if (what === "nodes") return text;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { duration, instant } from "../../src/cli/command.ts";
 import { followLines } from "../../src/cli/commands/read.ts";
 import { shown } from "../../src/cli/files/write-out.ts";
-import { duration, instant } from "../../src/cli/options.ts";
 import { Connection } from "../../src/client/connection.ts";
 import { toMs } from "../../src/client/options.ts";
 

@@ -1,6 +1,5 @@
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
-import type { Command } from "commander";
 import { type Destination, download } from "../../backup/download.ts";
 import {
   BackupError,
@@ -12,19 +11,18 @@ import {
   type Part,
 } from "../../backup/parts.ts";
 import { TimberlineError } from "../../client/errors.ts";
-import { Timberline } from "../../client/timberline.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { healthOf, lacksMajority } from "../../wording/health.ts";
 import { size, time } from "../../wording/text.ts";
-import { connect, type Target } from "../connect.ts";
+import { connect, glanceAt, type Target } from "../connect.ts";
 import { Failure } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
-import { assertDirectoryOf, showProgress } from "../files/write-out.ts";
-import { answer, resumable, say } from "../output.ts";
+import { assertDirectoryOf } from "../files/write-out.ts";
+import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
 import { type Ends, endsOf } from "./parts-in.ts";
 
 /** Backs up the cluster that the options name. `since` is an earlier backup: only what came after it is written. */
-export async function backUp(path: string, since: string | undefined, command: Command): Promise<void> {
+export async function backUp(path: string, since: string | undefined): Promise<void> {
   await assertDirectoryOf(path);
   if (since !== undefined) await assertLasting(since);
   const lockPath = `${path}.lock`;
@@ -33,7 +31,7 @@ export async function backUp(path: string, since: string | undefined, command: C
     throw new Failure(`Another backup writes ${path} now. Wait for it, or choose another name.`);
   try {
     if (existsSync(path)) throw new Failure(`${path} exists. Choose another name, or delete it.`);
-    await writeBackup(path, since === undefined ? null : await endsOf(since), command);
+    await writeBackup(path, since === undefined ? null : await endsOf(since));
   } finally {
     lock.close();
     // Remove the lock file only once the backup is complete: another process may have it open.
@@ -41,38 +39,29 @@ export async function backUp(path: string, since: string | undefined, command: C
   }
 }
 
-async function writeBackup(path: string, before: Ends | null, command: Command): Promise<void> {
-  const { main, target } = connect(command);
+async function writeBackup(path: string, before: Ends | null): Promise<void> {
+  const { main, target } = connect();
   const partial = `${path}.partial`;
   const file = await BackupFile.open(partial, before);
-  const progress = showProgress("Backing up", "entries");
-  try {
-    const watch = {
-      onProgress: progress.update,
-      onLost: async (error: unknown) => say(`${await reasonOf(error, target)} Trying again.`),
-    };
-    const { index, at } = await resumable(() => download(main, target.cluster, file, watch))
-      .catch((error: unknown) => {
-        if (!(error instanceof BackupError && error.fault === "other")) throw error;
-        if (file.head === null) throw new Failure(otherCluster);
-        throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
-      })
-      .finally(() => file.close());
-    await rename(partial, path);
-    const { size: bytes } = await stat(path);
-    const done = { file: path, cluster: target.cluster, index, at, bytes };
-    progress.stop();
-    await answer(command, done, () => `${path} has ${target.cluster} as of ${time(at)} (${size(bytes)}).`);
-  } finally {
-    progress.stop();
-    if (file.head === null) await rm(partial, { force: true });
-  }
+  const onLost = async (error: unknown) => say(`${await reasonOf(error, target)} Trying again.`);
+  const fetchAll = (onProgress: Progress) => download(main, target.cluster, file, { onProgress, onLost });
+  const { index, at } = await resumable(() => withProgress("Backing up", fetchAll, "entries"))
+    .finally(() => file.close())
+    .catch(async (error: unknown) => {
+      if (file.head === null) await rm(partial, { force: true });
+      if (!(error instanceof BackupError && error.fault === "other")) throw error;
+      if (file.head === null) throw new Failure(otherCluster);
+      throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
+    });
+  await rename(partial, path);
+  const { size: bytes } = await stat(path);
+  const done = { file: path, cluster: target.cluster, index, at, bytes };
+  await answer(done, () => `${path} has ${target.cluster} as of ${time(at)} (${size(bytes)}).`);
 }
 
 /** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
 async function reasonOf(error: unknown, target: Target): Promise<string> {
-  const cluster = new Timberline({ ...target, retryForMs: 0 }).cluster();
-  const status = await cluster.status().catch(() => null);
+  const status = await glanceAt(target);
   if (status !== null && lacksMajority(status)) return healthOf(status).text;
   if (error instanceof TimberlineError) return error.problem.detail;
   return status?.members.some(({ archiveFailing }) => archiveFailing)

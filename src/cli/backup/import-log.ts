@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import type { Command } from "commander";
 import { JSON_TYPE } from "../../log/decide-append.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, EXPIRES_AT_MAX, RESTORED_SEQ_MAX } from "../../log/limits.ts";
 import { encodeRecords, recordBytes } from "../../log/records.ts";
@@ -19,34 +18,25 @@ import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { type ImportFormat, isBlank, type Line, linesOf, writtenBytesMax } from "../files/records.ts";
-import { answer, resumable } from "../output.ts";
+import { answer, resumable, withProgress } from "../output.ts";
 import { type Imported, importedFrom } from "./imported.ts";
 import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
 
-export interface ImportOptions {
-  readonly format: ImportFormat;
-  readonly contentType?: string;
-}
-
 /** Makes a log of a file. */
-export async function importLog(
-  name: string,
-  path: string,
-  { format, contentType }: ImportOptions,
-  command: Command,
-): Promise<void> {
+export async function importLog(path: string, wanted: Omit<ImportTarget, "from" | "now">): Promise<void> {
+  const { name } = wanted;
   await assertLasting(path);
   const from = `import ${await digestOf(path)}`;
-  const target = { name, from, format, contentType: contentType ?? null, now: Date.now() };
+  const target = { ...wanted, from, now: Date.now() };
   // The whole file is checked before anything is written.
   let records = 0;
   for await (const { step } of importSteps(path, target)) if (step.kind === "batch") records += step.count;
-  const client = connect(command);
+  const client = connect();
   await tailsOf(client.timberline, from, new Set([name]), name);
   const steps = importSteps(path, target);
-  await resumable(() => sendSteps(client, steps, "Importing", records));
+  await resumable(() => withProgress("Importing", (progress) => sendSteps(client, steps, progress, records)));
   await assertThere(client.timberline, [name], name);
-  await answer(command, { name, records }, () => `${name} has ${count(records, "record")}.`);
+  await answer({ name, records }, () => `${name} has ${count(records, "record")}.`);
 }
 
 /** A digest of the file, so that only the same file can continue an import. */

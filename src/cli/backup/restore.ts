@@ -1,4 +1,3 @@
-import type { Command } from "commander";
 import {
   allLogs,
   type Contents,
@@ -21,9 +20,9 @@ import {
 } from "../../streams/subscriptions/state.ts";
 import { count, time } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
-import { exitCodes, Failure, sentenceOf } from "../failure.ts";
+import { exitCodes, Failure, misuse, sentenceOf } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
-import { answer, resumable } from "../output.ts";
+import { answer, resumable, withProgress } from "../output.ts";
 import { partsIn } from "./parts-in.ts";
 import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
 
@@ -36,17 +35,12 @@ export interface RestoreOptions {
   readonly subscriptions?: true;
 }
 
-/** Restores what the options select into the cluster that the command names. */
-export async function restore(
-  paths: readonly string[],
-  options: RestoreOptions,
-  command: Command,
-): Promise<void> {
+/** Restores what the options select into the cluster that the global options name. */
+export async function restore(paths: readonly string[], options: RestoreOptions): Promise<void> {
   const { log, as = log, until = theEnd, verify, keepAll = false, subscriptions = false } = options;
-  if (as !== undefined && log === undefined)
-    throw new Failure("--as needs --log, which names the log.", exitCodes.wrongUsage);
+  if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
   if (subscriptions && log !== undefined)
-    throw new Failure("--subscriptions is for the whole cluster, and not for --log.", exitCodes.wrongUsage);
+    throw misuse("--subscriptions is for the whole cluster, and not for --log.");
   for (const path of paths) await assertLasting(path);
   const contents = await contentsOf(partsIn(paths), until);
   const files = paths.join(" with ");
@@ -57,23 +51,20 @@ export async function restore(
   const rest = log === undefined ? subscriptionsText(found, subscriptions) : "";
   const aged = keepAll ? "" : agedText(selection);
   const text = (): string => `${textOf(found, momentText(until, contents.end))}${aged}${rest}`;
-  if (verify) {
-    await answer(command, found, () => `${files} is whole. ${text()}`);
-    return;
-  }
-  const client = connect(command);
+  if (verify) return answer(found, () => `${files} is whole. ${text()}`);
+  const client = connect();
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(client.timberline, from, wanted, as ?? null);
   const steps = stepsOf(() => partsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
   await resumable(async () => {
-    await sendSteps(client, steps, "Restoring", found.records);
+    await withProgress("Restoring", (progress) => sendSteps(client, steps, progress, found.records));
     if (log === undefined)
       for (const [prefix, limits] of contents.limits) await client.timberline.cluster().limit(prefix, limits);
     if (subscriptions) await restoreSubscriptions(client.timberline, contents);
   });
   await assertThere(client.timberline, lastingNames(selection, keepAll), as ?? null);
-  await answer(command, found, () => `${restoredText(as ?? client.target.cluster, found)} ${text()}`);
+  await answer(found, () => `${restoredText(as ?? client.target.cluster, found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
 

@@ -1,3 +1,4 @@
+import type { Call } from "../../client/connection.ts";
 import { isProblem } from "../../client/errors.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import { pause } from "../../client/pause.ts";
@@ -7,8 +8,7 @@ import { pack } from "../../log/packed.ts";
 import type { RestoreCommand } from "../../log/types.ts";
 import type { Client } from "../connect.ts";
 import { exitCodes, Failure } from "../failure.ts";
-import { showProgress } from "../files/write-out.ts";
-import { say } from "../output.ts";
+import { type Progress, say } from "../output.ts";
 
 /** The most bytes of records in one request. One step always fits. */
 const bytesMax = 524_288;
@@ -20,49 +20,37 @@ const [fullMs, fullPauseMs] = [60_000, 500];
 export async function sendSteps(
   { main, target }: Client,
   steps: AsyncIterable<RestoreCommand>,
-  verb: string,
+  progress: Progress,
   total: number,
 ): Promise<void> {
-  const progress = showProgress(verb);
   let done = 0;
   let isTold = false;
-  const onFull = (): void => {
-    if (!isTold)
-      say(
-        "The cluster is full. Waiting up to a minute for room: trim or delete logs, unless the archive makes some.",
-      );
-    isTold = true;
-  };
-  try {
-    for await (const commands of requestsOf(steps)) {
-      const call = {
-        method: "POST",
-        path: `clusters/${encodeURIComponent(target.cluster)}/restore`,
-        headers: { "Content-Type": "application/vnd.timberline.restore" },
-        body: new Uint8Array(pack(commands)),
-        isRepeatable: true,
-      };
-      await untilRoom(() => main.json(call), onFull);
-      done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
-      progress.update(Math.min(done, total), total);
-    }
-  } finally {
-    progress.stop();
-  }
-}
-
-/** Sends again while the cluster is full, because its archive may make room. Throws after `fullMs`. */
-async function untilRoom(send: () => Promise<unknown>, onFull: () => void): Promise<void> {
-  const deadline = performance.now() + fullMs;
-  for (;;) {
+  /** Sends again while the cluster is full, because its archive may make room. Throws after the deadline. */
+  const send = async (call: Call, deadline: number): Promise<void> => {
     try {
-      await send();
-      return;
+      await main.json(call);
     } catch (error) {
       if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
-      onFull();
+      if (!isTold)
+        say(
+          "The cluster is full. Waiting up to a minute for room: trim or delete logs, unless the archive makes some.",
+        );
+      isTold = true;
       await pause(fullPauseMs);
+      await send(call, deadline);
     }
+  };
+  for await (const commands of requestsOf(steps)) {
+    const call = {
+      method: "POST",
+      path: `clusters/${encodeURIComponent(target.cluster)}/restore`,
+      headers: { "Content-Type": "application/vnd.timberline.restore" },
+      body: new Uint8Array(pack(commands)),
+      isRepeatable: true,
+    };
+    await send(call, performance.now() + fullMs);
+    done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
+    progress(Math.min(done, total), total);
   }
 }
 
@@ -117,13 +105,9 @@ export async function assertThere(
   );
 }
 
-function logsThere(timberline: Timberline, only: string | null): AsyncIterable<LogDescription> {
-  return only === null ? timberline.logs() : logNamed(timberline, only);
-}
-
-async function* logNamed(timberline: Timberline, name: string): AsyncGenerator<LogDescription> {
+async function* logsThere(timberline: Timberline, only: string | null): AsyncGenerator<LogDescription> {
   try {
-    yield await timberline.log(name).describe();
+    yield* only === null ? timberline.logs() : [await timberline.log(only).describe()];
   } catch (error) {
     if (!isProblem(error, "log-not-found")) throw error;
   }

@@ -1,77 +1,61 @@
-import { type Command, Option } from "commander";
-import { type AppendTerms, randomId } from "../../client/appending.ts";
+import { randomId } from "../../client/appending.ts";
 import { OutcomeUnknownError } from "../../client/errors.ts";
+import { argument, command, log, name, option, whole } from "../command.ts";
 import { connect } from "../connect.ts";
 import { exitCodes, Failure } from "../failure.ts";
 import { type AppendTarget, appendBatches, batchesOf, nothing, type Total } from "../files/append-batches.ts";
 import { countRecords, type Input, inputsOf, recordsIn } from "../files/inputs.ts";
 import { type InputFormat, inputFormats } from "../files/records.ts";
-import { showProgress } from "../files/write-out.ts";
-import { name, whole } from "../options.ts";
-import { answer, onInterrupt, quoted, say } from "../output.ts";
+import { answer, onInterrupt, type Progress, quoted, resumable, say, withProgress } from "../output.ts";
 
-interface AppendCommandOptions extends AppendTerms {
-  readonly format: InputFormat;
-  readonly id?: string;
-}
-
-/** `timberline append`: files or the standard input, exactly once. */
-export function appendCommand(program: Command): void {
-  program
-    .command("append")
-    .description("Append files, or what comes on the standard input. The first append creates the log.")
-    .argument("<log>", "the log")
-    .argument("[files...]", "files; `-`, or none: the standard input")
-    .addOption(
-      new Option(
-        "--format <FORMAT>",
-        "each line a record, each line a JSON value, records of `read --json`, or each file one record",
-      )
-        .choices(inputFormats)
-        .default("lines"),
-    )
-    .option(
+export const append = command({
+  about: "Append files, or what comes on the standard input. The first append creates the log.",
+  example: "orders orders.txt",
+  takes: {
+    log,
+    paths: argument("[files...]", "files; `-`, or none: the standard input"),
+    format: option(
+      "--format <FORMAT>",
+      "each line a record, each line a JSON value, records of `read --json`, or each file one record",
+      inputFormats,
+      "lines",
+    ),
+    id: option(
       "--id <ID>",
       "a name for this append: if it is run again with the same input, nothing is stored twice",
       name,
-    )
-    .option("--expected-seq <SEQ>", "only if this is the log's next sequence number", whole())
-    .option("--fencing-token <TOKEN>", "only if this is the log's fencing token")
-    .option("--close", "close the log after the last record; that can't be undone")
-    .action(append);
-}
-
-async function append(
-  log: string,
-  paths: readonly string[],
-  { format, id, ...terms }: AppendCommandOptions,
-  command: Command,
-): Promise<void> {
-  const inputs = await inputsOf(paths);
-  const { connection, timberline } = connect(command);
-  const onCreated = (): void => say(`Created the log ${log}.`);
-  const target = { connection, log, id: id ?? randomId(), ...terms, onCreated };
-  // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of the input.
-  const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
-  const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);
-  const startedAt = performance.now();
-  let total = isLive ? await appendLive(inputs, format, target) : await appendFiles(inputs, format, target);
-  // No batch has closed the log if the input was live, or empty, or stored by an earlier run.
-  if (terms.close === true && !total.closed) {
-    if (closesOnCondition)
-      throw new Failure(
-        `${log} stays open: there was no new record, so the condition can't be checked. \`timberline logs close\` closes it without one.`,
-      );
-    try {
-      total = { ...total, closed: (await timberline.log(log).close()).closed };
-    } catch (error) {
-      if (total.records > 0) say(`Appended ${placeOf(total)}. Only closing the log failed:`);
-      throw error;
+    ),
+    expectedSeq: option("--expected-seq <SEQ>", "only if this is the log's next sequence number", whole()),
+    fencingToken: option("--fencing-token <TOKEN>", "only if this is the log's fencing token"),
+    close: option("--close", "close the log after the last record; that can't be undone"),
+  },
+  async run({ log, paths, format, id, ...terms }) {
+    const inputs = await inputsOf(paths);
+    const { connection, timberline } = connect();
+    const onCreated = (): void => say(`Created the log ${log}.`);
+    const target = { connection, log, id: id ?? randomId(), ...terms, onCreated };
+    // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of the input.
+    const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
+    const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);
+    const startedAt = performance.now();
+    let total = isLive ? await appendLive(inputs, format, target) : await appendFiles(inputs, format, target);
+    // No batch has closed the log if the input was live, or empty, or stored by an earlier run.
+    if (terms.close === true && !total.closed) {
+      if (closesOnCondition)
+        throw new Failure(
+          `${log} stays open: there was no new record, so the condition can't be checked. \`timberline logs close\` closes it without one.`,
+        );
+      try {
+        total = { ...total, closed: (await timberline.log(log).close()).closed };
+      } catch (error) {
+        if (total.records > 0) say(`Appended ${placeOf(total)}. Only closing the log failed:`);
+        throw error;
+      }
     }
-  }
-  const seconds = (performance.now() - startedAt) / 1_000;
-  await answer(command, total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
-}
+    const seconds = (performance.now() - startedAt) / 1_000;
+    await answer(total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
+  },
+});
 
 /** Appends in full batches. Each run makes the same batches, so a later run can continue an interrupted one. */
 async function appendFiles(
@@ -80,31 +64,23 @@ async function appendFiles(
   target: AppendTarget,
 ): Promise<Total> {
   const expected = inputs.every(({ isFile }) => isFile) ? await countRecords(inputs, format) : null;
-  const progress = showProgress("Appending");
-  const again = commandAgain(target.id);
-  const release = onInterrupt(() => {
-    progress.stop();
-    say(`Interrupted. Nothing is half done. To go on:\n  ${again}`);
-    process.exit(exitCodes.interrupted);
-  });
+  const again = `\n  ${commandAgain(target.id)}`;
   let total = nothing;
-  try {
+  const send = async (progress: Progress): Promise<Total> => {
     for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), false), target)) {
       // Say it now: after a crash the program can't.
-      if (total === nothing && next.records !== expected)
-        say(`If this is interrupted, go on with:\n  ${again}`);
+      if (total === nothing && next.records !== expected) say(`If this is interrupted, go on with:${again}`);
       total = next;
-      progress.update(total.records, expected ?? total.records);
+      progress(total.records, expected ?? total.records);
     }
     return total;
+  };
+  try {
+    return await resumable(() => withProgress("Appending", send), `Nothing is half done. To go on:${again}`);
   } catch (error) {
-    progress.stop();
     if (total !== nothing || error instanceof OutcomeUnknownError)
-      say(`This did not finish. To go on:\n  ${again}`);
+      say(`This did not finish. To go on:${again}`);
     throw error;
-  } finally {
-    progress.stop();
-    release();
   }
 }
 

@@ -1,52 +1,46 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { InvalidArgumentError } from "commander";
 import { type Moment, theEnd } from "../../backup/moment.ts";
 import { logPath } from "../../client/connection.ts";
 import { readLines } from "../../client/reading.ts";
-import type { ImportOptions } from "../backup/import-log.ts";
-import type { RestoreOptions } from "../backup/restore.ts";
+import { argument, command, instant, log, name, option } from "../command.ts";
 import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
 import { importFormats } from "../files/records.ts";
-import { shown, showProgress, writeOut } from "../files/write-out.ts";
-import { instant, name } from "../options.ts";
+import { output, writePages } from "./read.ts";
 
-/** `timberline backup`: all that a cluster has, in a file. */
-export function backupCommand(program: Command): void {
-  program
-    .command("backup")
-    .description(
-      "Back up a cluster: its logs, consumers and producers at one moment. Appends go on meanwhile.",
-    )
-    .argument(
-      "<file>",
-      "a new file. If the command is interrupted, the same command goes on where it stopped",
-    )
-    .option("--since <FILE>", "only what came after the backup in this file, which `restore` then needs too")
-    .action(async (file: string, { since }: { readonly since?: string }, command: Command) => {
-      // Loaded on demand, because few commands need this code.
-      const { backUp } = await import("../backup/back-up.ts");
-      await backUp(file, since, command);
-    });
-}
+// The code of backups and imports is loaded on demand, because few commands need it.
 
-/** `timberline restore`: a backup into an empty cluster, or one log of it. */
-export function restoreCommand(program: Command): void {
-  program
-    .command("restore")
-    .description("Bring back what a backup has, into an empty cluster. Run it again if it is interrupted.")
-    .argument("<files...>", "a file that `backup` has written, and then its --since files in their order")
-    .option("--verify", "only check the files, and say what they have")
-    .option("--log <LOG>", "only this log; the cluster may have others", name)
-    .option("--as <NAME>", "with --log: its new name", name)
-    .option("--until <WHEN>", "nothing later: a time such as 2026-01-31T08:00Z, or index:12345", moment)
-    .option("--keep-all", "without retention and time to live, which may delete old records at once")
-    .option("--subscriptions", "also the subscriptions, which wake workers and call webhooks from then on")
-    .action(async (files: readonly string[], options: RestoreOptions, command: Command) => {
-      // Loaded on demand, because few commands need this code.
-      const { restore } = await import("../backup/restore.ts");
-      await restore(files, options, command);
-    });
-}
+export const backup = command({
+  about: "Back up a cluster: its logs, consumers and producers at one moment. Appends go on meanwhile.",
+  example: "monday.backup",
+  takes: {
+    file: argument("<file>", "a new file. After an interruption, the same command continues it"),
+    since: option("--since <FILE>", "only what came after the backup in this file; `restore` needs both"),
+  },
+  run: async ({ file, since }) => (await import("../backup/back-up.ts")).backUp(file, since),
+});
+
+export const restore = command({
+  about: "Bring back what a backup has, into an empty cluster. Run it again if it is interrupted.",
+  example: "monday.backup",
+  takes: {
+    files: argument("<files...>", "a file that `backup` has written, then its --since files in order"),
+    verify: option("--verify", "only check the files, and say what they have"),
+    log: option("--log <LOG>", "only this log; the cluster may have others", name),
+    as: option("--as <NAME>", "with --log: its new name", name),
+    until: option(
+      "--until <WHEN>",
+      "nothing later: a time such as 2026-01-31T08:00Z, or index:12345",
+      moment,
+    ),
+    keepAll: option("--keep-all", "without retention and time to live, which may delete old records at once"),
+    subscriptions: option(
+      "--subscriptions",
+      "also the subscriptions, which wake workers and call webhooks from then on",
+    ),
+  },
+  run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restore(files, options),
+});
 
 function moment(text: string): Moment {
   const [, index] = /^index:(\d+)$/.exec(text) ?? [];
@@ -55,60 +49,35 @@ function moment(text: string): Moment {
   throw new InvalidArgumentError("After index: comes a whole number, as in index:12345.");
 }
 
-/** `timberline export`: a log in a form that `import` takes. */
-export function exportCommand(program: Command): void {
-  program
-    .command("export")
-    .description("Write a log's records as lines of JSON, with their places, times, headers and producers.")
-    .argument("<log>", "the log")
-    .option("-o, --output <FILE>", "write to a file")
-    .action(exportLog);
-}
+export const exportLog = command({
+  about: "Write a log's records as lines of JSON, with their places, times, headers and producers.",
+  example: "orders -o orders.ndjson",
+  takes: { log, output },
+  async run({ log, output }) {
+    const { connection, timberline } = connect();
+    const { restored } = await timberline.log(log).describe();
+    await writePages(readLines(connection, logPath(log, "export"), {}), { format: "json", output });
+    if (restored?.whole === false)
+      throw new Failure(
+        `The export lacks records: ${log} is not whole yet. Run its restore or import again.`,
+      );
+  },
+});
 
-async function exportLog(
-  log: string,
-  { output }: { readonly output?: string },
-  command: Command,
-): Promise<void> {
-  const { connection, timberline } = connect(command);
-  const { restored } = await timberline.log(log).describe();
-  const path = logPath(log, "export");
-  const isOnTerminal = output === undefined && process.stdout.isTTY;
-  const progress = isOnTerminal ? null : showProgress("Exporting");
-  async function* chunks(): AsyncGenerator<Buffer> {
-    for await (const { records, next, tail } of readLines(connection, path, {})) {
-      yield shown(records, "json", isOnTerminal);
-      progress?.update(next, tail);
-    }
-  }
-  try {
-    await writeOut(chunks(), output);
-  } finally {
-    progress?.stop();
-  }
-  if (restored?.whole === false)
-    throw new Failure(`The export lacks records: ${log} is not whole yet. Run its restore or import again.`);
-}
-
-/** `timberline import`: a file into a new log. */
-export function importCommand(program: Command): void {
-  program
-    .command("import")
-    .description("Make a log of what `export` has written. Run it again if it is interrupted.")
-    .argument("<log>", "a new log")
-    .argument("<file>", "records, one a line")
-    .addOption(
-      new Option(
-        "--format <FORMAT>",
-        "lines of `export`, or messages of Kafka with their key, value and time",
-      )
-        .choices(importFormats)
-        .default("records"),
-    )
-    .option("--content-type <TYPE>", "the media type of all records")
-    .action(async (log: string, file: string, options: ImportOptions, command: Command) => {
-      // Loaded on demand, because few commands need this code.
-      const { importLog } = await import("../backup/import-log.ts");
-      await importLog(log, file, options, command);
-    });
-}
+export const importLog = command({
+  about: "Make a log of what `export` has written. Run it again if it is interrupted.",
+  example: "orders-copy orders.ndjson",
+  takes: {
+    name: argument("<log>", "a new log"),
+    file: argument("<file>", "records, one a line"),
+    format: option(
+      "--format <FORMAT>",
+      "lines of `export`, or messages of Kafka with their key, value and time",
+      importFormats,
+      "records",
+    ),
+    contentType: option("--content-type <TYPE>", "the media type of all records"),
+  },
+  run: async ({ file, contentType = null, ...target }) =>
+    (await import("../backup/import-log.ts")).importLog(file, { ...target, contentType }),
+});

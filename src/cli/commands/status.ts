@@ -1,5 +1,4 @@
 import { setTimeout } from "node:timers/promises";
-import type { Command } from "commander";
 import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
 import { isProblem } from "../../client/errors.ts";
 import { unreachable, workerLimitIn } from "../../client/failure.ts";
@@ -8,49 +7,37 @@ import { manifest } from "../../local/manifest.ts";
 import { type Health, healthOf, stoppedText, storageShare } from "../../wording/health.ts";
 import { elsewhere, misplacedText, permissionsText, signedPermissions } from "../../wording/settings.ts";
 import { span } from "../../wording/text.ts";
+import { command, globalOptions, option } from "../command.ts";
 import { type Client, connect } from "../connect.ts";
 import { exitCodes, Failure, sentenceOf } from "../failure.ts";
-import { answer, isJson, styled, table } from "../output.ts";
+import { answer, styled, table } from "../output.ts";
 
 /** How often the nodes are asked, ms. */
 const everyMs = 1_000;
 
 const colours = { well: "green", warning: "yellow", down: "red" } as const;
 
-/** `timberline status`: how the nodes of a cluster are. */
-export function statusCommand(program: Command): void {
-  program
-    .command("status")
-    .description("Show the nodes of a cluster, and what needs attention.")
-    .option("-w, --watch", "show it again each second")
-    .action(status);
-}
+export const status = command({
+  about: "Show the nodes of a cluster, and what needs attention.",
+  example: "--watch",
+  takes: { watch: option("-w, --watch", "show it again each second") },
+  async run({ watch }) {
+    const cluster = connect().timberline.cluster();
+    let before: { readonly index: number; readonly at: number } | null = null;
+    for (;;) {
+      const status = await cluster.status();
+      const now = { index: status.commitIndex, at: performance.now() };
+      const rate = before && Math.round(((now.index - before.index) * 1_000) / (now.at - before.at));
+      if (watch && process.stdout.isTTY && !globalOptions.json) console.clear();
+      await answer(status, () => statusText(status, rate));
+      if (!watch) return;
+      before = now;
+      await setTimeout(everyMs);
+    }
+  },
+});
 
-async function status({ watch }: { readonly watch?: true }, command: Command): Promise<void> {
-  const cluster = connect(command).timberline.cluster();
-  let before: Sample | null = null;
-  do {
-    const now = { status: await cluster.status(), at: performance.now() };
-    if (watch === true && process.stdout.isTTY && !isJson(command)) console.clear();
-    const rate = before && rateBetween(before, now);
-    await answer(command, now.status, () => statusText(now.status, rate));
-    before = now;
-    if (watch === true) await setTimeout(everyMs);
-  } while (watch === true);
-}
-
-interface Sample {
-  readonly status: ClusterStatus;
-  /** ms */
-  readonly at: number;
-}
-
-/** Committed batches a second. */
-function rateBetween(before: Sample, now: Sample): number {
-  const entries = now.status.commitIndex - before.status.commitIndex;
-  return Math.round((entries * 1_000) / (now.at - before.at));
-}
-
+/** A status for people. `rate`: committed batches a second. */
 function statusText(status: ClusterStatus, rate: number | null): string {
   const { level, text } = healthOf(status);
   const speed = rate === null ? "" : `  ${rate} batches/s`;
@@ -79,22 +66,17 @@ function roleOf({ state, role, part }: ClusterMember): string {
 
 const marks = { well: ["green", "ok"], warning: ["yellow", "look"], down: ["red", "wrong"] } as const;
 
-/** `timberline doctor`: what is wrong with a deployment. */
-export function doctorCommand(program: Command): void {
-  program
-    .command("doctor")
-    .description(
-      "Check a deployment: address, version, clock, token, nodes, regions and subscriptions. Changes nothing.",
-    )
-    .action(doctor);
-}
-
-async function doctor(_: object, command: Command): Promise<void> {
-  for await (const check of checksOf(connect(command), manifest().version)) {
-    await answer(command, check, checkText);
-    if (check.level === "down") process.exitCode = exitCodes.failed;
-  }
-}
+export const doctor = command({
+  about:
+    "Check a deployment: address, version, clock, token, nodes, regions and subscriptions. Changes nothing.",
+  example: "--context prod",
+  async run() {
+    for await (const check of checksOf(connect(), manifest().version)) {
+      await answer(check, checkText);
+      if (check.level === "down") process.exitCode = exitCodes.failed;
+    }
+  },
+});
 
 function checkText({ what, level, text }: Check): string {
   const [colour, mark] = marks[level];
@@ -105,6 +87,9 @@ function checkText({ what, level, text }: Check): string {
 interface Check extends Health {
   readonly what: string;
 }
+
+const well = (what: string, text: string): Check => ({ what, level: "well", text });
+const warning = (what: string, text: string): Check => ({ what, level: "warning", text });
 
 /** The clock difference that the server allows when it checks a token, ms. */
 const clockMsMax = 5_000;
@@ -117,7 +102,7 @@ export async function* checksOf(client: Client, version: string): AsyncGenerator
   try {
     const service = await serviceAt(client);
     const ms = Math.round(performance.now() - startedAt);
-    yield { what: "address", level: "well", text: `${url} answers in ${ms} ms.` };
+    yield well("address", `${url} answers in ${ms} ms.`);
     yield versionCheck(service.version, version);
     if (service.date !== null) yield clockCheck(Date.parse(service.date) - Date.now());
   } catch (error) {
@@ -127,40 +112,31 @@ export async function* checksOf(client: Client, version: string): AsyncGenerator
   yield* clusterChecks(client);
 }
 
-interface Service {
-  readonly version: string;
-  readonly date: string | null;
-}
-
 /** Asks the cheapest route, because the free plan gives a request 10 ms of processor time. Throws unless Timberline answers. */
-async function serviceAt({ target: { url } }: Client): Promise<Service> {
+async function serviceAt({ target: { url } }: Client) {
   const health = `${url.replace(/\/+$/, "")}/healthz`;
   const response = await fetch(health, { signal: AbortSignal.timeout(answerMs) }).catch((error: unknown) => {
     throw unreachable(url, error);
   });
   const limit = workerLimitIn({ status: response.status, text: await response.clone().text() });
   if (limit !== null) throw new Failure(limit.detail);
-  const { name, version } = Object(await response.json().catch(() => null)) as {
-    readonly name?: string;
-    readonly version: string;
-  };
-  if (name === "timberline") return { version, date: response.headers.get("Date") };
+  const { name, version } = Object(await response.json().catch(() => null));
+  if (name === "timberline") return { version: String(version), date: response.headers.get("Date") };
   throw new Failure(`${url} answers, but is not Timberline. Maybe the address lacks a path.`);
 }
 
 function versionCheck(theirs: string, own: string): Check {
-  if (theirs === own) return { what: "version", level: "well", text: `${own}, here and there.` };
+  if (theirs === own) return well("version", `${own}, here and there.`);
   const text = `It runs ${theirs}, and this program is ${own}. Deploy or install the newer one.`;
-  return { what: "version", level: "warning", text };
+  return warning("version", text);
 }
 
 /** Checks this machine's clock. `aheadMs`: how far the server's clock is ahead. Its `Date` header has only whole seconds. */
 function clockCheck(aheadMs: number): Check {
-  if (Math.abs(aheadMs) <= clockMsMax)
-    return { what: "clock", level: "well", text: "This machine's clock is right." };
+  if (Math.abs(aheadMs) <= clockMsMax) return well("clock", "This machine's clock is right.");
   const way = aheadMs > 0 ? "slow" : "fast";
   const text = `This machine's clock is ${span(Math.abs(aheadMs))} ${way}. Tokens that it makes may be refused: set it.`;
-  return { what: "clock", level: "warning", text };
+  return warning("clock", text);
 }
 
 /** Checks the leader's clock. It decides all times in logs, and when leases and logs end. */
@@ -178,7 +154,7 @@ function* leaderClockCheck({ leader, members }: ClusterStatus, now: number): Gen
 
 /** Checks the token and the nodes. If the nodes don't serve, it asks only for the status, which needs no leader and is quick. */
 async function* clusterChecks({ target: { token }, timberline }: Client): AsyncGenerator<Check> {
-  const accepted: Check = { what: "token", level: "well", text: tokenText(token) };
+  const accepted = well("token", tokenText(token));
   try {
     const status = await timberline.cluster().status();
     yield accepted;
@@ -191,11 +167,7 @@ async function* clusterChecks({ target: { token }, timberline }: Client): AsyncG
   } catch (error) {
     if (isProblem(error, "forbidden")) {
       yield accepted;
-      yield {
-        what: "nodes",
-        level: "warning",
-        text: "Not looked at: that needs a token for `read` on all logs.",
-      };
+      yield warning("nodes", "Not looked at: that needs a token for `read` on all logs.");
     } else {
       const what = isProblem(error, "unauthorized") ? "token" : "nodes";
       yield { what, level: "down", text: sentenceOf(error) };
@@ -214,14 +186,13 @@ function wakeCheck(subscriptions: readonly SubscriptionListed[]): Check {
   const having = (wanted: string) =>
     subscriptions.filter(({ status }) => status === wanted).map(({ id }) => id);
   const [failed, stopped] = [having("failed"), having("stopped")];
-  if (failed.length + stopped.length === 0)
-    return { what: "wakes", level: "well", text: "No subscription fails." };
+  if (failed.length + stopped.length === 0) return well("wakes", "No subscription fails.");
   const text = [
     ...(failed.length > 0 ? [`The last delivery or wake failed of ${failed.join(", ")}.`] : []),
     ...(stopped.length > 0 ? [stoppedText(stopped)] : []),
     "The Worker's log in Cloudflare's dashboard says why.",
   ];
-  return { what: "wakes", level: "warning", text: text.join(" ") };
+  return warning("wakes", text.join(" "));
 }
 
 /** Checks the regions. Two nodes in one region may fail together. */
@@ -231,11 +202,10 @@ function regionCheck({ members }: ClusterStatus): Check {
   const misplaced = members.find(({ region }) => region in elsewhere);
   if (misplaced !== undefined) {
     const text = `${misplacedText(regions)} Choose its place yourself: \`timberline members replace ${misplaced.id} REGION\`.`;
-    return { what: "regions", level: "warning", text };
+    return warning("regions", text);
   }
-  if (twice === undefined)
-    return { what: "regions", level: "well", text: `${regions.join(", ")}: one node in each.` };
+  if (twice === undefined) return well("regions", `${regions.join(", ")}: one node in each.`);
   const { id } = members[regions.lastIndexOf(twice)] ?? {};
   const text = `Several nodes are in ${twice}, and may fail together. Move one: \`timberline members replace ${id} REGION\`.`;
-  return { what: "regions", level: "warning", text };
+  return warning("regions", text);
 }

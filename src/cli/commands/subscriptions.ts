@@ -1,91 +1,73 @@
-import type { Command } from "commander";
 import { isProblem } from "../../client/errors.ts";
-import type {
-  SubscriptionListed,
-  SubscriptionSettings,
-  SubscriptionState,
-} from "../../client/subscription.ts";
+import type { SubscriptionListed, SubscriptionState } from "../../client/subscription.ts";
 import { exactSpan } from "../../wording/text.ts";
+import { argument, command, duration, group, option, yes } from "../command.ts";
 import { connect } from "../connect.ts";
-import { duration } from "../options.ts";
-import { addYes, answer, confirm, pairs, type Sure, table } from "../output.ts";
+import { misuse } from "../failure.ts";
+import { answer, confirm, pairs, table } from "../output.ts";
 
-interface CreateOptions {
-  readonly pattern?: string;
-  readonly log?: readonly string[];
-  readonly fromBeginning?: true;
-  readonly webhook?: string;
-  readonly wakeLog?: string;
-  readonly lease?: number;
-  readonly description?: string;
-}
+const id = argument("<id>", "the id of the subscription");
 
-/** `timberline subscriptions`: what wakes workers when logs have new records. */
-export function subscriptionsCommand(program: Command): void {
-  const subscriptions = program
-    .command("subscriptions")
-    .description("Wake a webhook, or workers, when logs have new records.");
-  subscriptions
-    .command("ls")
-    .description("List the subscriptions that your token may read.")
-    .action(async (_: object, command: Command) =>
-      answer(command, await connect(command).timberline.subscriptions(), listText),
-    );
-  subscriptions
-    .command("get")
-    .description("Show a subscription: whom it wakes, and how far each log is done.")
-    .argument("<id>", "the id of the subscription")
-    .action(async (id: string, _: object, command: Command) =>
-      answer(command, await connect(command).timberline.subscription(id).get(), stateText),
-    );
-  subscriptions
-    .command("create")
-    .description("Create a subscription. It wakes for records that are appended from now on.")
-    .argument("<id>", "the id of the subscription")
-    .option("--pattern <PATTERN>", "logs by their names: `*` is one part between slashes, `**` any number")
-    .option("--log <LOG...>", "logs by name")
-    .option("--from-beginning", "also for records that are there already")
-    .option("--webhook <URL>", "call this address")
-    .option("--wake-log <LOG>", "or: write to this log, which workers follow")
-    .option(
-      "--lease <TIME>",
-      "how long a worker may take before others get the work (default: 30s)",
-      duration,
-    )
-    .option("--description <TEXT>", "a note for people")
-    .action(create);
-  addYes(subscriptions.command("rm"))
-    .description("Delete a subscription. The logs stay as they are.")
-    .argument("<id>", "the id of the subscription")
-    .action(remove);
-}
+export const subscriptions = group("Wake a webhook, or workers, when logs have new records.", {
+  ls: command({
+    about: "List the subscriptions that your token may read.",
+    run: async () => answer(await connect().timberline.subscriptions(), listText),
+  }),
 
-async function create(id: string, options: CreateOptions, command: Command): Promise<void> {
-  const { log: logs, fromBeginning, webhook, wakeLog, ...settings } = options;
-  if (settings.pattern === undefined && logs === undefined)
-    command.error("error: Name its logs with --pattern or --log.");
-  if ((webhook === undefined) === (wakeLog === undefined))
-    command.error("error: Say whom it wakes: either --webhook or --wake-log.");
-  const woken = webhook === undefined ? { wakeLog: wakeLog ?? "" } : { webhook };
-  const wanted: SubscriptionSettings = {
-    ...settings,
-    ...(logs === undefined ? {} : { logs }),
-    ...(fromBeginning ? { from: {} } : {}),
-    ...woken,
-  };
-  await answer(command, await connect(command).timberline.subscription(id).create(wanted), stateText);
-}
+  get: command({
+    about: "Show a subscription: whom it wakes, and how far each log is done.",
+    example: "mailer",
+    takes: { id },
+    run: async ({ id }) => answer(await connect().timberline.subscription(id).get(), stateText),
+  }),
 
-async function remove(id: string, sure: Sure, command: Command): Promise<void> {
-  await confirm(`This deletes the subscription ${id}, and how far its workers were.`, sure);
-  const subscription = connect(command).timberline.subscription(id);
-  // Deleting succeeds even for a mistyped id, so read first. But a token may allow deleting without allowing reading.
-  await subscription.get().catch((error: unknown) => {
-    if (!isProblem(error, "forbidden")) throw error;
-  });
-  await subscription.delete();
-  await answer(command, { id, deleted: true }, () => `Deleted ${id}.`);
-}
+  create: command({
+    about: "Create a subscription. It wakes for records that are appended from now on.",
+    example: "mailer --pattern 'mail/*' --webhook https://mailer.example/hook",
+    takes: {
+      id,
+      pattern: option(
+        "--pattern <PATTERN>",
+        "logs by name: `*` is one part between slashes, `**` any number",
+      ),
+      logs: option("--log <LOG...>", "logs by name"),
+      fromBeginning: option("--from-beginning", "also for records that are there already"),
+      webhook: option("--webhook <URL>", "call this address"),
+      wakeLog: option("--wake-log <LOG>", "or: write to this log, which workers follow"),
+      lease: option(
+        "--lease <TIME>",
+        "how long a worker may take before others get the work (default: 30s)",
+        duration,
+      ),
+      description: option("--description <TEXT>", "a note for people"),
+    },
+    async run({ id, fromBeginning, webhook, wakeLog, ...settings }) {
+      if ((settings.pattern ?? settings.logs) === undefined)
+        throw misuse("Name its logs with --pattern or --log.");
+      if ((webhook === undefined) === (wakeLog === undefined))
+        throw misuse("Say whom it wakes: either --webhook or --wake-log.");
+      const woken = webhook === undefined ? { wakeLog: wakeLog ?? "" } : { webhook };
+      const wanted = { ...settings, ...woken, ...(fromBeginning && { from: {} }) };
+      await answer(await connect().timberline.subscription(id).create(wanted), stateText);
+    },
+  }),
+
+  rm: command({
+    about: "Delete a subscription. The logs stay as they are.",
+    example: "mailer",
+    takes: { id, yes },
+    async run({ id, yes }) {
+      await confirm(`This deletes the subscription ${id}, and how far its workers were.`, yes);
+      const subscription = connect().timberline.subscription(id);
+      // Deleting succeeds even for a mistyped id, so read first. But a token may allow deleting without allowing reading.
+      await subscription.get().catch((error: unknown) => {
+        if (!isProblem(error, "forbidden")) throw error;
+      });
+      await subscription.delete();
+      await answer({ id, deleted: true }, () => `Deleted ${id}.`);
+    },
+  }),
+});
 
 function listText(subscriptions: readonly SubscriptionListed[]): string {
   if (subscriptions.length === 0) return "There are no subscriptions.";

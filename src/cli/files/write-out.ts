@@ -4,11 +4,9 @@ import { realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { Presets, SingleBar } from "cli-progress";
-import { Option } from "commander";
 import { visible, visibleLines } from "../../wording/text.ts";
 import { Failure } from "../failure.ts";
-import { say, styled } from "../output.ts";
+import { styled } from "../output.ts";
 import { bytesIn } from "./records.ts";
 
 /** Writes to a file, or to the standard output. A file is created or replaced only when all chunks are written. */
@@ -46,17 +44,8 @@ async function replace(path: string, source: Readable): Promise<void> {
 }
 
 /** How records are shown: their bytes as they were appended, with their place and time, or as JSON. */
-const outputFormats = ["text", "full", "json"] as const;
+export const outputFormats = ["text", "full", "json"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
-
-export function formatOption(): Option {
-  return new Option(
-    "--format <FORMAT>",
-    "the bytes as they were appended, with place and time, or JSON (as --json)",
-  )
-    .choices(outputFormats)
-    .default("text");
-}
 
 /** The output for records that come as lines of NDJSON. Control characters are made visible only on a terminal. */
 export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
@@ -78,45 +67,6 @@ function withPlace(line: string, isOnTerminal: boolean): readonly Buffer[] {
   const bytes = shown([line], "text", isOnTerminal);
   const end = bytes.at(-1) === 0x0a ? "" : "\n";
   return [Buffer.from(`${place}  `), bytes, Buffer.from(end)];
-}
-
-const plainLineMs = 5_000;
-
-/** Shows how far something is, on standard error: a bar on a terminal, otherwise a line now and then. */
-export interface Progress {
-  update(done: number, total: number): void;
-  stop(): void;
-}
-
-export function showProgress(verb: string, unit = "records"): Progress {
-  return process.stderr.isTTY ? barProgress(verb, unit) : plainProgress(verb, unit);
-}
-
-function barProgress(verb: string, unit: string): Progress {
-  const format = `${verb} {bar} {percentage}% | {value}/{total} ${unit} | {eta_formatted} left`;
-  // The bar changes no settings of the terminal, and handles no signals. So Ctrl-C ends the program as always.
-  const terminal = { stream: process.stderr, linewrap: true, gracefulExit: false };
-  const bar = new SingleBar({ format, ...terminal }, Presets.shades_classic);
-  return {
-    update(done, total) {
-      if (!bar.isActive) bar.start(total, done);
-      bar.setTotal(total);
-      bar.update(done);
-    },
-    stop: () => bar.stop(),
-  };
-}
-
-function plainProgress(verb: string, unit: string): Progress {
-  let shownAt = performance.now();
-  return {
-    update(done, total) {
-      if (performance.now() - shownAt < plainLineMs) return;
-      shownAt = performance.now();
-      say(`${verb} ${done}/${total} ${unit}`);
-    },
-    stop: () => undefined,
-  };
 }
 
 /** Throws `Failure` if a new file can't be at `path`, because its directory is missing. */

@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Command } from "commander";
 import { compatibilityDate } from "../../local/manifest.ts";
 import { Platform } from "../../local/requests.ts";
 import { type Runtime, startRuntime } from "../../local/runtime.ts";
@@ -10,7 +9,7 @@ import { freeDay } from "../../strict/rules.ts";
 import { rounded, span } from "../../wording/text.ts";
 import { fullPriceOf, prices, rowsOfEntry, type Work } from "../cost.ts";
 import { exitCodes } from "../failure.ts";
-import { answer, confirm, type Sure, say, table } from "../output.ts";
+import { answer, confirm, say, table } from "../output.ts";
 import { CloudflareStage } from "./cloudflare-stage.ts";
 import { rehearse } from "./rehearsal.ts";
 import { type Finding, type Plan, reportText, Secrets, type Stage, type TrialWorker } from "./stage.ts";
@@ -18,13 +17,14 @@ import { steadyWork } from "./steady-load.ts";
 import { findSuite, suiteAdvice } from "./suite.ts";
 import { throughputAppends } from "./timings.ts";
 
-export interface RehearseOptions extends Plan, Sure {
+export interface RehearseOptions extends Plan {
+  readonly yes?: true;
   readonly local?: true;
   readonly output?: string;
 }
 
 /** A rehearsal as the user sees it: the question, the table, the file and the exit code. */
-export async function runRehearsal(options: RehearseOptions, command: Command): Promise<void> {
+export async function runRehearsal(options: RehearseOptions): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "timberline-rehearsal-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
   const interruption = new Interruption();
@@ -41,7 +41,7 @@ export async function runRehearsal(options: RehearseOptions, command: Command): 
   try {
     writeFileSync(output, reportText(stage.title, findings));
   } finally {
-    await answer(command, findings, tableOf);
+    await answer(findings, tableOf);
   }
   say(`The report is in ${output}.`);
   if (findings.some(({ verdict }) => verdict === "failed")) process.exitCode = exitCodes.failed;
@@ -52,7 +52,7 @@ async function agreed(stage: CloudflareStage, options: RehearseOptions): Promise
   const account = await stage.logIn();
   say(`This deploys the Worker ${stage.name} to the account "${account}", and removes it at the end.`);
   say(estimateText(options));
-  await confirm("The account pays for it.", options);
+  await confirm("The account pays for it.", options.yes);
   return stage;
 }
 
