@@ -47,11 +47,6 @@ function workerName(directory: string): string {
   return words.join("-").slice(0, 54);
 }
 
-/** What npm notes in `node_modules` about each package. */
-interface Installed {
-  readonly packages: Readonly<Record<string, { readonly resolved?: string }>>;
-}
-
 /**
  * Packs this package into the project's directory. This is needed if it did not come from a registry. A link to the package's
  * folder would use that folder's dependencies, and a Worker with two copies of Hono does not type-check. Nothing is built,
@@ -65,15 +60,11 @@ function pack(directory: string): void {
 function isFromRegistry(): boolean {
   const modules = dirname(ROOT);
   if (basename(modules) !== "node_modules") return false;
-  const { resolved = "" } = installed(modules)[`node_modules/${basename(ROOT)}`] ?? {};
-  return !resolved.startsWith("file:");
-}
-
-/** The packages that npm has installed; empty if another program installed them. */
-function installed(modules: string): Installed["packages"] {
   try {
-    return (JSON.parse(readFileSync(join(modules, ".package-lock.json"), "utf8")) as Installed).packages;
+    const { packages } = JSON.parse(readFileSync(join(modules, ".package-lock.json"), "utf8"));
+    return !packages[`node_modules/${basename(ROOT)}`]?.resolved?.startsWith("file:");
   } catch {
-    return {};
+    // Only npm writes this file.
+    return true;
   }
 }

@@ -3,7 +3,7 @@ import { setTimeout } from "node:timers/promises";
 import { optionsFrom } from "../node/options.ts";
 import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
 import { compatibilityDate } from "./manifest.ts";
-import { bearer } from "./requests.ts";
+import { attempt, bearer } from "./requests.ts";
 import { type Runtime, type RuntimeOptions, startRuntime, storageShare } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
 
@@ -44,8 +44,8 @@ interface LockedOptions extends Omit<ClusterOptions, "data"> {
 
 /**
  * Starts a cluster on this machine, and waits until a leader serves. All nodes are Durable Objects in one workerd process. Every
- * client that reaches the port may do everything, even crash a node. Throws `DataDirectoryError`, and any error that keeps
- * workerd from starting.
+ * client that reaches the port may do everything, even crash a node. Throws if the data directory can't be used, or workerd
+ * does not start.
  */
 export async function startCluster(options: ClusterOptions): Promise<Runtime> {
   const data = lockDataDirectory(resolve(options.data), options.nodes);
@@ -73,7 +73,16 @@ export async function withCluster(
 
 /** As `startCluster`, for a caller that has locked the data directory. */
 export async function startLocked(options: LockedOptions, data: DataDirectory): Promise<Runtime> {
-  const runtime = await startRuntime(await runtimeOptions(options, data.path));
+  const runtime = await startRuntime({
+    ...options,
+    name: "timberline",
+    script: await workerScript(options.entryPoint),
+    compatibilityDate,
+    objects: { NODES: "TimberlineNode", DELIVERERS: "TimberlineDeliverer" },
+    buckets: ["ARCHIVE"],
+    vars: variables(options, data.path),
+    data: data.path,
+  });
   try {
     // The runtime has its port, so from now on the directory may hold a cluster.
     data.keep(runtime.url);
@@ -101,22 +110,6 @@ function variables(options: LockedOptions, data: string) {
   return vars;
 }
 
-async function runtimeOptions(options: LockedOptions, data: string) {
-  return {
-    name: "timberline",
-    script: await workerScript(options.entryPoint),
-    compatibilityDate,
-    objects: { NODES: "TimberlineNode", DELIVERERS: "TimberlineDeliverer" },
-    buckets: ["ARCHIVE"],
-    vars: variables(options, data),
-    data,
-    port: options.port,
-    strict: options.strict ?? {},
-    ...(options.inspect === undefined ? {} : { inspect: options.inspect }),
-    ...(options.onLog === undefined ? {} : { onLog: options.onLog }),
-  };
-}
-
 /** Bootstraps the cluster, unless it exists and a leader serves. */
 async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
   const patienceMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
@@ -124,29 +117,18 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
   let deadline = AbortSignal.timeout(patienceMs);
   for (;;) {
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
-    const status = await answerOf(`${url}/readyz`, { signal: stopped });
-    if (status === "ok") return;
+    const { status, text } = await attempt(new URL("/readyz", url), {}, stopped);
+    if (status === 200) return;
     signal?.throwIfAborted();
     // This may fail because a node is lost; the others may still serve.
-    const bootstrap = await answerOf(`${url}/v1/clusters/main`, { method: "PUT", headers, signal: stopped });
-    if (bootstrap.includes("/problems/misconfigured") || bootstrap.startsWith("401"))
-      throw new Error(bootstrap);
+    const made = await attempt(new URL("/v1/clusters/main", url), { method: "PUT", headers }, stopped);
+    if (made.status === 401 || made.text.includes("/problems/misconfigured"))
+      throw new Error(`${made.status} ${made.text}`);
     if (deadline.aborted) {
-      if (onLate === undefined) throw new Error(`No leader after ${patienceMs} ms: ${status}`);
+      if (onLate === undefined) throw new Error(`No leader after ${patienceMs} ms: ${status} ${text}`);
       onLate(url);
       deadline = AbortSignal.timeout(patienceMs);
     }
     await setTimeout(READY_POLL_MS);
-  }
-}
-
-/** The answer to a request: `ok`, or the error. */
-async function answerOf(url: string, init: RequestInit): Promise<string> {
-  try {
-    const response = await fetch(url, init);
-    const body = await response.text();
-    return response.ok ? "ok" : `${response.status} ${body}`;
-  } catch (error) {
-    return String(error);
   }
 }

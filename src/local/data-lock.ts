@@ -12,11 +12,6 @@ interface Manifest {
   readonly url: string | null;
 }
 
-/** The data directory can't be used; the message, which is for people, says why. */
-class DataDirectoryError extends Error {
-  override readonly name = "DataDirectoryError";
-}
-
 /** A locked data directory. */
 export interface DataDirectory {
   readonly path: string;
@@ -29,7 +24,7 @@ export interface DataDirectory {
 }
 
 /**
- * Locks a data directory for this process, and creates it if it is missing. Throws `DataDirectoryError` if another process has
+ * Locks a data directory for this process, and creates it if it is missing. Throws if another process has
  * the lock, or if the directory holds a cluster of another size. `wanted` is the number of nodes; null: the stored number, or 3
  * for a new directory.
  */
@@ -40,13 +35,13 @@ export function lockDataDirectory(directory: string, wanted: number | null): Dat
   const lock = takeFileLock(join(directory, "lock"));
   if (lock === null) {
     const by = manifest === null ? "" : ` (process ${manifest.pid})`;
-    throw new DataDirectoryError(`${directory} is in use by another local cluster${by}`);
+    throw new Error(`${directory} is in use by another local cluster${by}`);
   }
   const nodesBefore = manifest?.nodes ?? null;
   const nodes = wanted ?? nodesBefore ?? 3;
   if (nodesBefore !== null && nodesBefore !== nodes) {
     lock.close();
-    throw new DataDirectoryError(
+    throw new Error(
       `${directory} holds a cluster of ${nodesBefore} nodes, not ${nodes}: ` +
         `start it with --nodes ${nodesBefore}, or use another --data directory`,
     );
@@ -99,7 +94,7 @@ function makeDirectory(directory: string): void {
     const { code = "", message } = error as NodeJS.ErrnoException;
     const isFile = code === "EEXIST" || code === "ENOTDIR";
     const why = isFile ? "a file has this path, or a part of it" : message;
-    throw new DataDirectoryError(`${directory} can't be a data directory: ${why}`);
+    throw new Error(`${directory} can't be a data directory: ${why}`);
   }
 }
 
@@ -108,7 +103,7 @@ function readManifest(path: string): Manifest | null {
     return JSON.parse(readFileSync(path, "utf8")) as Manifest;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw new DataDirectoryError(`${path} can't be read: ${(error as Error).message}`);
+    throw new Error(`${path} can't be read: ${(error as Error).message}`);
   }
 }
 

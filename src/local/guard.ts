@@ -3,18 +3,8 @@
  * reason. The last line of the input is the id of the process to kill. If the parent stops that process itself, it kills the
  * guard before it exits.
  */
-import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 
-let guarded: number | undefined;
-const lines = createInterface({ input: process.stdin });
-lines.on("line", (line) => {
-  guarded = Number(line);
-});
-lines.on("close", () => {
-  if (guarded === undefined) return;
-  try {
-    process.kill(guarded, "SIGKILL");
-  } catch {
-    // It has already ended.
-  }
-});
+const guarded = (await text(process.stdin)).trim().split("\n").at(-1);
+// This throws if the process has already ended. Nobody reads the guard's errors.
+if (guarded) process.kill(Number(guarded), "SIGKILL");

@@ -7,7 +7,7 @@ const PATIENCE_MS = 60_000;
 const PAUSE_MS = 50;
 
 /** The header that carries a token; no header if there is no token. */
-export function bearer(token: string | undefined): Readonly<Record<string, string>> {
+export function bearer(token: string | undefined): Headers {
   return token === undefined ? {} : { Authorization: `Bearer ${token}` };
 }
 
@@ -18,7 +18,7 @@ export function bearer(token: string | undefined): Readonly<Record<string, strin
 export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<T> {
   const deadline = performance.now() + PATIENCE_MS;
   for (;;) {
-    const { status, text } = await attempt(url, init);
+    const { status, text } = await attempt(url, init, AbortSignal.timeout(ATTEMPT_TIMEOUT_MS));
     if (status >= 200 && status < 300) return (text === "" ? undefined : JSON.parse(text)) as T;
     // 408: the body was late. 429: too much is under way.
     const isRefused = status >= 400 && status < 500 && status !== 408 && status !== 429;
@@ -38,9 +38,9 @@ function problemIn(text: string): string | undefined {
 }
 
 /** Sends a request once. The status is 0 if there was no answer. */
-async function attempt(url: URL, init: RequestInit): Promise<{ status: number; text: string }> {
+export async function attempt(url: URL, init: RequestInit, signal: AbortSignal) {
   try {
-    const response = await fetch(url, { ...init, signal: AbortSignal.timeout(ATTEMPT_TIMEOUT_MS) });
+    const response = await fetch(url, { ...init, signal });
     return { status: response.status, text: await response.text() };
   } catch (error) {
     return { status: 0, text: String(error) };

@@ -87,13 +87,11 @@ export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
  */
 function withoutSignalHandlers<T>(create: () => T): T {
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-  const before = signals.map((signal) => new Set(process.listeners(signal)));
+  const before = new Map(signals.map((signal) => [signal, process.listeners(signal)]));
   const created = create();
-  signals.forEach((signal, i) => {
-    for (const listener of process.listeners(signal)) {
-      if (before[i]?.has(listener) === false) process.off(signal, listener);
-    }
-  });
+  for (const [signal, own] of before)
+    for (const listener of process.listeners(signal))
+      if (!own.includes(listener)) process.off(signal, listener);
   return created;
 }
 
@@ -171,21 +169,11 @@ const objectBindings = (worker: string, objects: RuntimeOptions["objects"]) =>
 /** The guard's script. In the installed package it is compiled, like this file. */
 const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import.meta.url));
 
-/** The current workerd process of one runtime. A restart replaces it. */
-interface RuntimeProcess {
-  /** Runs `start`. Its workerd process, and each later one that replaces it, belong to this object. */
-  within<T>(start: () => T): T;
-  /** The id of the process. Throws if none was started. */
-  pid(): number;
-  /** Call this when the runtime has been stopped. */
-  release(): void;
-}
-
 /**
  * Finds the workerd process that Miniflare starts. Miniflare does not expose it, so this watches Node's child processes. Also
  * starts a guard that kills workerd if this process dies without stopping it (`kill -9`).
  */
-function guardRuntime(): RuntimeProcess {
+function guardRuntime() {
   const context = new AsyncLocalStorage<true>();
   const guard = spawn(process.execPath, [GUARD], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   guard.unref();
@@ -201,11 +189,13 @@ function guardRuntime(): RuntimeProcess {
   };
   diagnostics.subscribe("child_process", onSpawn);
   return {
-    within: (start) => context.run(true, start),
+    /** Runs `start`. Its workerd process is the current one, until a restart replaces it. */
+    within: <T>(start: () => T): T => context.run(true, start),
     pid() {
       if (current === undefined) throw new Error("No workerd process was started");
       return current;
     },
+    /** Call this when the runtime has been stopped. */
     release() {
       diagnostics.unsubscribe("child_process", onSpawn);
       guard.kill();

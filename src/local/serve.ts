@@ -95,11 +95,7 @@ async function choosePort(wanted: number | null): Promise<number> {
   return port;
 }
 
-async function welcome(
-  url: string,
-  token: string | undefined,
-  { isTarget }: Pick<ServeOptions, "isTarget">,
-): Promise<string> {
+async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
   const { leader, term } = await currentLeader(url, bearer(token));
   const lines = [
     ...(isTarget(url) ? [] : [`export TIMBERLINE_URL=${url}`]),

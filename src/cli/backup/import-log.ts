@@ -5,14 +5,7 @@ import { JSON_TYPE } from "../../log/decide-append.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, EXPIRES_AT_MAX, RESTORED_SEQ_MAX } from "../../log/limits.ts";
 import { encodeRecords, recordBytes } from "../../log/records.ts";
 import { archiveByDefault, keepAll } from "../../log/state.ts";
-import {
-  type BatchStep,
-  type BeginStep,
-  type RestoreCommand,
-  type RestoreStep,
-  type Seq,
-  toSeq,
-} from "../../log/types.ts";
+import { type BatchStep, type RestoreCommand, type RestoreStep, type Seq, toSeq } from "../../log/types.ts";
 import { count } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
@@ -66,25 +59,23 @@ const plain = {
 export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {
   const { name, from, contentType } = target;
   const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
+  const begin = (start: Seq, createdAt: number) =>
+    toCommand({ kind: "begin", start, beyond: start, createdAt, contentType, fork: null });
   let start = toSeq(0);
   let tail = start;
   let timestamp: number | null = null;
   for await (const batch of batchesIn(path, target)) {
     if (timestamp === null) {
       start = batch.start;
-      yield toCommand(beginAt(start, batch.timestamp, contentType));
+      yield begin(start, batch.timestamp);
     }
     timestamp = batch.timestamp;
     tail = toSeq(batch.start + batch.count);
     yield toCommand(batch);
   }
-  if (timestamp === null) yield toCommand(beginAt(start, target.now, contentType));
+  if (timestamp === null) yield begin(start, target.now);
   const last = { tail, timestamp: timestamp ?? target.now, producer: null, deleted: false };
   yield toCommand({ kind: "finish", state: { ...plain, earliest: start }, ...last });
-}
-
-function beginAt(start: Seq, createdAt: number, contentType: string | null): BeginStep {
-  return { kind: "begin", start, beyond: start, createdAt, contentType, fork: null };
 }
 
 /**

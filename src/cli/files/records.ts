@@ -45,10 +45,10 @@ export async function* recordsOf(
   format: InputFormat,
 ): AsyncGenerator<readonly Outgoing[]> {
   if (format === "file") {
-    yield [bytesRecord(await wholeOf(chunks), false)];
+    yield [bytesRecord({ bytes: await wholeOf(chunks), isTerminated: false })];
     return;
   }
-  const encode = { lines: lineRecord, json: jsonRecord, records: sameRecord }[format];
+  const encode = { lines: bytesRecord, json: jsonRecord, records: sameRecord }[format];
   for await (const lines of linesOf(chunks, format === "records" ? writtenBytesMax : RECORD_BYTES_MAX))
     yield lines.filter((line) => format === "lines" || !isBlank(line)).map(encode);
 }
@@ -65,16 +65,12 @@ export function bytesIn(line: string): Buffer {
 }
 
 /** A record of text if the bytes are valid UTF-8, or else of base64. */
-function bytesRecord(bytes: Buffer, isTerminated: boolean): Outgoing {
+function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): Outgoing {
   const content = isUtf8(bytes) ? { data: bytes.toString("utf8") } : { base64: bytes.toString("base64") };
   const headers = isTerminated ? {} : { headers: { [lineEnd.name]: lineEnd.none } };
   const size = bytes.length + (isTerminated ? 0 : lineEndBytes);
   if (size > RECORD_BYTES_MAX) throw tooLong();
   return { text: JSON.stringify({ ...content, ...headers }), bytes: size };
-}
-
-function lineRecord({ bytes, isTerminated }: Line): Outgoing {
-  return bytesRecord(bytes, isTerminated);
 }
 
 /** A record of a JSON value, which keeps its text. */

@@ -27,7 +27,16 @@ export interface RehearseOptions extends Plan {
 export async function runRehearsal(options: RehearseOptions): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "timberline-rehearsal-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
-  const interruption = new Interruption();
+  // Once there is something to remove, an interruption only aborts this. So does a second one: `npx` passes Ctrl-C on again.
+  let stop: AbortController | null = null;
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"])
+    process.on(name, () => {
+      if (stop === null) process.exit(exitCodes.interrupted);
+      say("Interrupted. Please wait until the trial cluster is removed.");
+      stop.abort();
+    });
+  // The removal must go on when nobody reads the messages any more.
+  process.stderr.on("error", () => undefined);
   const secrets = new Secrets();
   if (findSuite() === null) say(suiteAdvice());
   const stage = options.local
@@ -36,7 +45,8 @@ export async function runRehearsal(options: RehearseOptions): Promise<void> {
   const { output = `rehearsal-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}.md` } = options;
   // A file that can't be written must be noticed before anything is paid for.
   writeFileSync(output, "", { flag: "wx" });
-  const signal = interruption.defer();
+  stop = new AbortController();
+  const { signal } = stop;
   const findings = await rehearse(options, { stage, directory, secrets, signal });
   try {
     writeFileSync(output, reportText(stage.title, findings));
@@ -61,32 +71,6 @@ const tableOf = (findings: readonly Finding[]): string =>
     ["WHAT", "VERDICT", "RESULT"],
     findings.map(({ what, verdict, result }) => [what, verdict, result]),
   );
-
-/** Handles Ctrl-C, `kill` and a closed terminal. Until `defer` is called, they end the program. */
-class Interruption {
-  #stop: AbortController | null = null;
-
-  constructor() {
-    for (const name of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(name, () => this.#interrupt());
-    // The removal must go on when nobody reads the messages any more.
-    process.stderr.on("error", () => undefined);
-  }
-
-  /**
-   * From now on an interruption only aborts the returned signal. Even a second interruption does not end the program, because
-   * `npx` passes Ctrl-C on again.
-   */
-  defer(): AbortSignal {
-    this.#stop = new AbortController();
-    return this.#stop.signal;
-  }
-
-  #interrupt(): void {
-    if (this.#stop === null) process.exit(exitCodes.interrupted);
-    say("Interrupted. Please wait until the trial cluster is removed.");
-    this.#stop.abort();
-  }
-}
 
 /** The trial Worker under the strict runtime. Unlike a usual local cluster, it has the variables of production. */
 export class LocalStage implements Stage {
