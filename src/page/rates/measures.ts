@@ -26,9 +26,12 @@ export const measures: readonly Measure[] = [
 
 const inMb = (bytes: number | null): number | null => bytes && bytes / 1_000_000;
 
+const total = (values: readonly (number | null)[]): number =>
+  values.reduce<number>((sum, one) => sum + (one ?? 0), 0);
+
 /** A line for each node, even if it does not answer. */
 function ofNodes(now: Reading, show: (node: string) => number | null): Values {
-  return Object.fromEntries(now.of("up").map(({ labels: { node = "" } }) => [`node ${node}`, show(node)]));
+  return Object.fromEntries(now.of("up").map(({ node }) => [`node ${node}`, show(node)]));
 }
 
 /** How fast counters grow, taken together. */
@@ -36,13 +39,13 @@ function rate(...counters: readonly string[]): Measure["of"] {
   return (before, now, seconds) =>
     ofNodes(now, (node) => {
       const all = counters.map((counter) => grown(counter, before, now, node));
-      return all.includes(null) ? null : all.reduce<number>((sum, one) => sum + (one ?? 0), 0) / seconds;
+      return all.includes(null) ? null : total(all) / seconds;
     });
 }
 
-/** How much a counter has grown. It begins at 0 again when the node's object restarts. */
-function grown(counter: string, before: Reading, now: Reading, node: string): number | null {
-  const [from, to] = [before.sum(counter, node), now.sum(counter, node)];
+/** How much a counter has grown; null: the node did not answer both times. It begins at 0 again when the node's object restarts. */
+function grown(counter: string, before: Reading, now: Reading, node: string, le?: string): number | null {
+  const [from, to] = [before.sum(counter, node, le), now.sum(counter, node, le)];
   if (from === null || to === null) return null;
   return to < from ? to : to - from;
 }
@@ -64,15 +67,10 @@ interface Range {
 
 /** The buckets of all nodes together, by rising bound. Each count includes the lower buckets. */
 function grownRanges(name: string, before: Reading, now: Reading): readonly Range[] {
-  const counts = new Map<string, number>();
-  for (const { labels, value } of now.of(name)) {
-    const { node, le = "" } = labels;
-    const from = before.of(name).find((line) => line.labels.node === node && line.labels.le === le)?.value;
-    // If the node did not answer before, it is not known which durations are new.
-    const grown = from === undefined ? 0 : value - (from > value ? 0 : from);
-    counts.set(le, (counts.get(le) ?? 0) + grown);
-  }
-  return Array.from(counts, ([le, count]) => ({ bound: Number(le.replace("+Inf", "Infinity")), count }));
+  return Array.from(new Set(now.of(name).map(({ le }) => le)), (le) => ({
+    bound: le === "+Inf" ? Number.POSITIVE_INFINITY : Number(le),
+    count: total(now.of("up").map(({ node }) => grown(name, before, now, node, le))),
+  }));
 }
 
 /**
@@ -93,40 +91,37 @@ function quantile(share: number, ranges: readonly Range[]): number | null {
 interface Line {
   /** The name, without the prefix `timberline_node_`. */
   readonly name: string;
-  /** `node`, and any other labels that tell the lines of one name apart. */
-  readonly labels: Readonly<Record<string, string>>;
+  readonly node: string;
+  /** The upper bound of a histogram's bucket. */
+  readonly le: string | undefined;
   readonly value: number;
 }
 
 /** One answer of `GET /metrics`. */
 export class Reading {
-  /** The nodes that answered. */
-  readonly nodes: readonly string[];
   readonly #lines: ReadonlyMap<string, readonly Line[]>;
 
   /** `text` is in the format of Prometheus. The labels of Timberline need no escapes. */
   constructor(text: string) {
     const lines = Array.from(
-      text.matchAll(/^timberline_node_(\w+)\{(.*)\} (\S+)$/gm),
-      ([, name = "", labels = "", value]): Line => ({
+      text.matchAll(/^timberline_node_(\w+)\{(.*\bnode="(\d+)".*)\} (\S+)$/gm),
+      ([, name = "", labels = "", node = "", value]): Line => ({
         name,
-        labels: Object.fromEntries(
-          Array.from(labels.matchAll(/(\w+)="([^"]*)"/g), ([, label, text]) => [label, text]),
-        ),
+        node,
+        le: /\ble="(.*?)"/.exec(labels)?.[1],
         value: Number(value),
       }),
     );
     this.#lines = Map.groupBy(lines, ({ name }) => name);
-    this.nodes = this.of("up").flatMap(({ labels: { node = "" }, value }) => (value === 1 ? [node] : []));
   }
 
   of(name: string): readonly Line[] {
     return this.#lines.get(name) ?? [];
   }
 
-  /** The sum of a node's lines of this name; null: it did not answer. */
-  sum(name: string, node: string): number | null {
-    if (!this.nodes.includes(node)) return null;
-    return this.of(name).reduce((sum, line) => sum + (line.labels.node === node ? line.value : 0), 0);
+  /** The sum of a node's lines of this name, or of one bucket; null: the node did not answer. */
+  sum(name: string, node: string, le?: string): number | null {
+    if (!this.of("up").some((line) => line.node === node && line.value === 1)) return null;
+    return total(this.of(name).map((line) => (line.node === node && line.le === le ? line.value : 0)));
   }
 }
