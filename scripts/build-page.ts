@@ -14,8 +14,8 @@ export function buildPage(): void {
     absWorkingDir: root,
     entryPoints: ["src/page/main.tsx", "src/page/style.css"],
     // The content is in the name, so that browsers may keep a file for ever.
-    ...{ entryNames: "[name]-[hash]", chunkNames: "[name]-[hash]" },
-    ...{ bundle: true, splitting: true, minify: true, write: false },
+    entryNames: "[name]-[hash]",
+    ...{ bundle: true, minify: true, write: false },
     define: { INCIDENTS: JSON.stringify(incidentGuide(root)) },
     ...{ format: "esm", target: "es2023", outdir: "page", logLevel: "warning" },
   });

@@ -3,7 +3,8 @@ import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { healthOf, lacksMajority } from "../wording/health.ts";
 import { type Asked, useAnswer, usePace } from "./hooks.ts";
-import { useTimberline } from "./session.ts";
+import { useSession } from "./session.ts";
+import { clockOf } from "./widgets.tsx";
 
 /** How long a node may take to say how it is, ms. A slower node counts as silent. */
 const nodeMs = 3_000;
@@ -15,8 +16,6 @@ const lateMs = 5_000;
  * health, or that something is live.
  */
 interface ClusterNow extends Asked<ClusterStatus> {
-  /** Since when the API has not answered, ms since the epoch; null: it answers. */
-  readonly silentSince: number | null;
   /** `value` is what the nodes say now. False: it is old, or there is none. */
   readonly isCurrent: boolean;
   /** No leader confirms what a node has, so there may be newer records. False if that is not known. */
@@ -31,15 +30,15 @@ export function useClusterNow(): ClusterNow {
   return now;
 }
 
-interface WatchProps extends Pick<ClusterNow, "silentSince"> {
+interface WatchProps {
   /** How often the nodes are asked, ms. Asking wakes no node. */
   readonly everyMs: number;
   readonly children: ComponentChildren;
 }
 
 /** Watches the cluster for its children. */
-export function ClusterWatch({ silentSince, everyMs, children }: WatchProps) {
-  const client = useTimberline();
+export function ClusterWatch({ everyMs, children }: WatchProps) {
+  const { client, silentSince } = useSession();
   const asked = useAnswer(
     (signal) => client.cluster().status({ timeoutMs: nodeMs, signal }),
     client,
@@ -55,7 +54,7 @@ export function ClusterWatch({ silentSince, everyMs, children }: WatchProps) {
   }, [status, paceMs]);
   const isCurrent = status !== undefined && error === undefined && silentSince === null && !isOld;
   const isLeaderless = isCurrent && (status.leader === null || lacksMajority(status));
-  return <Now.Provider value={{ ...asked, silentSince, isCurrent, isLeaderless }}>{children}</Now.Provider>;
+  return <Now.Provider value={{ ...asked, isCurrent, isLeaderless }}>{children}</Now.Provider>;
 }
 
 interface VerdictProps {
@@ -65,12 +64,12 @@ interface VerdictProps {
 
 /** How the cluster is, and what to do. It says nothing that may no longer be true. */
 export function Verdict({ elections }: VerdictProps) {
-  const { value: status, silentSince, isCurrent, isLeaderless } = useClusterNow();
+  const { silentSince } = useSession();
+  const { value: status, isCurrent, isLeaderless } = useClusterNow();
   if (silentSince !== null)
     return (
       <p role="alert" class="notice bad">
-        The API has not answered since {new Date(silentSince).toLocaleTimeString("en-GB")}. What you see is
-        older.
+        The API has not answered since {clockOf(silentSince)}. What you see is older.
       </p>
     );
   if (!isCurrent || status === undefined) return null;
@@ -80,13 +79,8 @@ export function Verdict({ elections }: VerdictProps) {
   return (
     <p role="status" class={`notice ${{ well: "", warning: "warning", down: "bad" }[level]}`}>
       {parts.map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
-      {elections === undefined && isLeaderless && " What you see here may not be the newest."}
-      {level !== "well" && (
-        <>
-          {" "}
-          <a href="#/incidents">What to do</a>
-        </>
-      )}
+      {elections === undefined && isLeaderless && " What you see here may not be the newest."}{" "}
+      {level !== "well" && <a href="#/incidents">What to do</a>}
     </p>
   );
 }

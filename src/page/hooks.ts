@@ -2,7 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import { isProblem } from "../client/errors.ts";
 import type { Timberline } from "../client/timberline.ts";
 import { attendedMs, unattendedEveryMs } from "./paces.ts";
-import { useTimberline } from "./session.ts";
+import { useSession } from "./session.ts";
 
 /** The result of `useAnswer` so far. */
 export interface Asked<T> {
@@ -31,21 +31,22 @@ export function useAnswer<T>(
   const paceMs = usePace(everyMs);
   useEffect(() => {
     const stop = new AbortController();
+    const { signal } = stop;
     let timer: ReturnType<typeof setTimeout> | undefined;
     const run = async (): Promise<void> => {
+      if (document.hidden) return document.addEventListener("visibilitychange", run, { once: true, signal });
       let pauseMs = paceMs;
       try {
-        await visible(stop.signal);
-        const value = await ask(stop.signal);
-        if (!stop.signal.aborted) setAnswer({ value });
+        const value = await ask(signal);
+        if (!signal.aborted) setAnswer({ value });
       } catch (error) {
         const isUnreached = isProblem(error, "unreachable");
         if (isUnreached) pauseMs = unreachedMs;
         // A retry can't help, because the token stays the same.
         if (isProblem(error, "forbidden")) pauseMs = undefined;
-        if (!isUnreached && !stop.signal.aborted) setAnswer((before) => ({ ...before, error }));
+        if (!isUnreached && !signal.aborted) setAnswer((before) => ({ ...before, error }));
       }
-      if (pauseMs !== undefined && !stop.signal.aborted) timer = setTimeout(run, pauseMs);
+      if (pauseMs !== undefined && !signal.aborted) timer = setTimeout(run, pauseMs);
     };
     void run();
     return () => {
@@ -56,48 +57,26 @@ export function useAnswer<T>(
   return { ...answer, again: () => setRound((before) => before + 1) };
 }
 
-/** Waits until somebody can see the page, or the signal is aborted. */
-function visible(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (!document.hidden) return resolve();
-    document.addEventListener("visibilitychange", () => resolve(), { once: true, signal });
-    signal.addEventListener("abort", () => resolve(), { once: true });
-  });
-}
-
-const listeners = new Set<(isAttended: boolean) => void>();
-let isAttended = true;
-let timer: ReturnType<typeof setTimeout> | undefined;
-
-function tell(now: boolean): void {
-  isAttended = now;
-  for (const listener of listeners) listener(now);
-}
-
-function attend(): void {
-  clearTimeout(timer);
-  timer = setTimeout(() => tell(false), attendedMs);
-  if (!isAttended) tell(true);
-}
-
-for (const type of ["pointermove", "pointerdown", "keydown", "wheel", "visibilitychange"])
-  document.addEventListener(type, attend, { capture: true, passive: true });
-attend();
-
-/** Whether somebody has used the page lately. */
-export function useAttended(): boolean {
-  const [known, setKnown] = useState(isAttended);
+/** Whether somebody has used the page lately. The frame calls it once, and the session tells all other parts. */
+export function useAttention(): boolean {
+  const [isAttended, setAttended] = useState(true);
   useEffect(() => {
-    setKnown(isAttended);
-    listeners.add(setKnown);
-    return () => void listeners.delete(setKnown);
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const attend = (): void => {
+      clearTimeout(timer);
+      timer = setTimeout(() => setAttended(false), attendedMs);
+      setAttended(true);
+    };
+    for (const type of ["pointermove", "pointerdown", "keydown", "wheel", "visibilitychange"])
+      document.addEventListener(type, attend, { capture: true, passive: true });
+    attend();
   }, []);
-  return known;
+  return isAttended;
 }
 
 /** The pause between two requests: `everyMs`, or longer on a page that nobody uses. */
 export function usePace<T extends number | undefined>(everyMs: T): T | number {
-  return useAttended() || everyMs === undefined ? everyMs : unattendedEveryMs;
+  return useSession().isAttended || everyMs === undefined ? everyMs : unattendedEveryMs;
 }
 
 /** An answer, and when it came: ms since the epoch. */
@@ -106,30 +85,41 @@ export interface Look<T> {
   readonly at: number;
 }
 
-interface Kept<T, H> {
-  readonly history: H;
-  readonly last?: Look<T>;
+/**
+ * Makes a hook for a history that `add` builds from each pair of successive answers. Each client has one such history, so a view
+ * that is opened again continues it.
+ */
+export function historyHook<T, H>(
+  add: (history: readonly H[], before: Look<T>, now: Look<T>) => readonly H[],
+) {
+  const kept = new WeakMap<Timberline, { readonly history: readonly H[]; readonly last: Look<T> }>();
+  return (answer: T | undefined): readonly H[] => {
+    const { client } = useSession();
+    const { history = [], last } = kept.get(client) ?? {};
+    if (answer === undefined || answer === last?.value) return history;
+    const now = { value: answer, at: Date.now() };
+    const next = last ? add(history, last, now) : history;
+    kept.set(client, { history: next, last: now });
+    return next;
+  };
 }
 
-/** One history for each client. A history outlives the view that shows it. */
-export type Histories<T, H> = WeakMap<Timberline, Kept<T, H>>;
-
-/** A history that `add` builds from each pair of successive answers. A view that is opened again continues its history. */
-export function useHistory<T, H>(
-  histories: Histories<T, H>,
-  answer: T | undefined,
-  add: (history: H, before: Look<T>, now: Look<T>) => H,
-  first: H,
-): H {
-  const client = useTimberline();
-  const [kept, setKept] = useState<Kept<T, H>>(histories.get(client) ?? { history: first });
+/** The parts of the address within the page: `["logs", "a/b"]` for `#/logs/a%2Fb`. */
+export function useAddress(): readonly string[] {
+  const [hash, setHash] = useState(location.hash);
   useEffect(() => {
-    if (answer === undefined) return;
-    const now = { value: answer, at: Date.now() };
-    const { history, last } = histories.get(client) ?? kept;
-    const next = { history: last ? add(history, last, now) : history, last: now };
-    histories.set(client, next);
-    setKept(next);
-  }, [answer]);
-  return kept.history;
+    const follow = (): void => setHash(location.hash);
+    addEventListener("hashchange", follow);
+    return () => removeEventListener("hashchange", follow);
+  }, []);
+  return hash.replace(/^#\/?/, "").split("/").map(decoded);
+}
+
+/** Decodes a part of the address, which a person may have typed wrongly. */
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
 }

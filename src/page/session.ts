@@ -1,5 +1,5 @@
-import { type ComponentType, createContext } from "preact";
-import { useContext, useEffect, useState } from "preact/hooks";
+import { createContext } from "preact";
+import { useContext } from "preact/hooks";
 import { isProblem, TimberlineError } from "../client/errors.ts";
 import { Timberline } from "../client/timberline.ts";
 import { signedPermissions } from "../wording/settings.ts";
@@ -7,15 +7,28 @@ import { signedPermissions } from "../wording/settings.ts";
 /** The address of the API. The page is part of it, with its files at `page/`. */
 export const url = new URL("..", import.meta.url);
 
-const storageKey = "timberline.token";
+/** The client of the page, and what its token allows. */
+export interface Access {
+  readonly client: Timberline;
+  /** The prefix of the token. Empty if it is for all logs, or if only the server knows. */
+  readonly prefix: string;
+  /** Whether the token allows an action on a log, or on the cluster if no log is given. True if only the server knows. */
+  readonly allows: (action: "append" | "admin", log?: string) => boolean;
+}
 
-/** The token that was kept for this tab; null: none. */
-export const keptToken = (): string | null => sessionStorage.getItem(storageKey);
+interface Session extends Access {
+  /** Somebody has used the page lately. */
+  readonly isAttended: boolean;
+  /** Since when the API has not answered, ms since the epoch; null: it answers. */
+  readonly silentSince: number | null;
+}
 
-/** Keeps a token until the tab is closed; null forgets it. */
-export function keepToken(token: string | null): void {
-  if (token === null) sessionStorage.removeItem(storageKey);
-  else sessionStorage.setItem(storageKey, token);
+export const Session = createContext<Session | null>(null);
+
+export function useSession(): Session {
+  const session = useContext(Session);
+  if (session === null) throw new Error("There is no session above this component.");
+  return session;
 }
 
 /** What a session hears about its own requests. */
@@ -26,16 +39,13 @@ interface Listener {
   readonly onContact: (isAnswering: boolean) => void;
 }
 
-/** A client of one cluster of this API, with a token or without. */
-export function connect(
-  cluster: string,
-  token: string | null,
-  { onRefused, onContact }: Listener,
-): Timberline {
+/** Connects to one cluster of this API, with a token or without. */
+export function connect(cluster: string, token: string | null, { onRefused, onContact }: Listener): Access {
   let answeredAt = 0;
-  return new Timberline({
-    ...{ url, cluster },
-    ...(token === null ? {} : { token }),
+  const client = new Timberline({
+    url,
+    cluster,
+    token: token ?? undefined,
     onAttempt({ url, status, error, durationMs }) {
       const now = performance.now();
       // A proxy may answer in place of the API.
@@ -49,39 +59,13 @@ export function connect(
         location.replace("#/logs");
     },
   });
+  const { actions = ["append", "admin"], prefix = "" } = signedPermissions(token ?? "") ?? {};
+  return { client, prefix, allows: (action, log = "") => actions.includes(action) && log.startsWith(prefix) };
 }
 
 /** The page aborts a request when its answer is no longer wanted. */
 const wasAborted = (error: unknown): boolean =>
   error instanceof Error && Object(error.cause).name === "AbortError";
-
-interface Session {
-  readonly client: Timberline;
-  readonly token: string | null;
-}
-
-const Session = createContext<Session | null>(null);
-
-export const SessionProvider = Session.Provider;
-
-function useSession(): Session {
-  const session = useContext(Session);
-  if (session === null) throw new Error("There is no session above this component.");
-  return session;
-}
-
-/** The client of the page. */
-export const useTimberline = (): Timberline => useSession().client;
-
-/** Whether the token allows an action on a log, or on the cluster if no log is given. True if only the server knows. */
-export function useAllows(): (action: "append" | "admin", log?: string) => boolean {
-  const permissions = signedPermissions(useSession().token ?? "");
-  return (action, log = "") =>
-    permissions === null || (permissions.actions.includes(action) && log.startsWith(permissions.prefix));
-}
-
-/** The prefix of the token. Empty if it is for all logs, or if only the server knows. */
-export const usePrefix = (): string => signedPermissions(useSession().token ?? "")?.prefix ?? "";
 
 /** What went wrong, in the server's words if it has answered. */
 export function messageOf(error: unknown): string {
@@ -89,41 +73,5 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The parts of the address within the page: `["logs", "a/b"]` for `#/logs/a%2Fb`. */
-export function useAddress(): readonly string[] {
-  const [hash, setHash] = useState(location.hash);
-  useEffect(() => {
-    const follow = (): void => setHash(location.hash);
-    addEventListener("hashchange", follow);
-    return () => removeEventListener("hashchange", follow);
-  }, []);
-  return hash.replace(/^#\/?/, "").split("/").map(decoded);
-}
-
-/** Decodes a part of the address, which a person may have typed wrongly. */
-function decoded(part: string): string {
-  try {
-    return decodeURIComponent(part);
-  } catch {
-    return part;
-  }
-}
-
 /** The address of a log. Its name may contain anything. */
 export const logAddress = (name: string): string => `#/logs/${encodeURIComponent(name)}`;
-
-export interface ViewProps {
-  /** What follows the view's own part of the address: `orders` in `#/logs/orders`; `""`: nothing. */
-  readonly rest: string;
-}
-
-/** A part of the page, at `#/NAME`. Its script is loaded when it is first shown. */
-export interface View {
-  readonly name: string;
-  readonly title: string;
-  /** The view asks the cluster for nothing, so it also works without a token. */
-  readonly isPublic?: true;
-  /** The view is not in the navigation: other views link to it. */
-  readonly isAside?: true;
-  readonly load: () => Promise<ComponentType<ViewProps>>;
-}

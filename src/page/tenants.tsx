@@ -2,21 +2,39 @@ import { useState } from "preact/hooks";
 import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
 import { tenantColumns, tenantName } from "../wording/settings.ts";
 import { useAnswer } from "./hooks.ts";
-import { useAllows, usePrefix, useTimberline } from "./session.ts";
-import { type Change, ChangeButton, Failure } from "./widgets.tsx";
+import { useSession } from "./session.ts";
+import {
+  type Change,
+  ChangeButton,
+  type Column,
+  clockOf,
+  Failure,
+  Field,
+  limitField,
+  limitIn,
+  submitTo,
+  Table,
+} from "./widgets.tsx";
 
 /** The most rows of the table. Any other tenant can be looked up. */
 const shownMax = 100;
 
 /** The view of what each tenant uses. It asks only on demand, because the nodes count all logs for each answer. */
 export function Tenants() {
-  const cluster = useTimberline().cluster();
-  const own = usePrefix();
+  const { client, prefix: own, allows } = useSession();
+  const cluster = client.cluster();
   const [prefix, setPrefix] = useState(own);
   const { value, error, again } = useAnswer(
     async (signal) => ({ tenants: await find(cluster, prefix, signal), at: Date.now() }),
-    `${cluster.name} ${prefix}`,
+    prefix,
   );
+  const lookUp = submitTo((fields) => {
+    setPrefix(fields.prefix || own);
+    again();
+  });
+  const limitButton = (tenant: Tenant) =>
+    allows("admin") &&
+    tenant.prefix !== "" && <ChangeButton change={limit(cluster, tenant)} onDone={again} />;
   return (
     <>
       <h1>Tenants</h1>
@@ -24,23 +42,20 @@ export function Tenants() {
         A tenant is all tokens with the same prefix. The list has the tenants with limits or subscriptions,
         and the busiest ones. Look up any other by its prefix.
       </p>
-      <form
-        class="row"
-        onSubmit={(event) => {
-          event.preventDefault();
-          setPrefix(String(new FormData(event.currentTarget).get("prefix")) || own);
-          again();
-        }}
-      >
+      <form class="row" onSubmit={lookUp}>
         <input name="prefix" aria-label="Prefix" placeholder="Prefix" defaultValue={own} />
         <button type="submit">Look up</button>
       </form>
       <Failure of={error} />
       {value && (
         <>
-          <Table tenants={value.tenants} onChange={again} />
+          <Table
+            columns={[...columns, { class: "acts", cell: limitButton }]}
+            rows={value.tenants}
+            by="prefix"
+          />
           <p class="soft">
-            Counted at {new Date(value.at).toLocaleTimeString("en")}.{" "}
+            Counted at {clockOf(value.at)}.{" "}
             {value.tenants.length === shownMax && `These are the first ${shownMax}. `}
             “Work” is estimated processor time since the nodes last started.
           </p>
@@ -57,49 +72,15 @@ async function find(cluster: Cluster, prefix: string, signal: AbortSignal): Prom
   return tenants;
 }
 
-interface TableProps {
-  readonly tenants: readonly Tenant[];
-  readonly onChange: () => void;
-}
-
-function Table({ tenants, onChange }: TableProps) {
-  const cluster = useTimberline().cluster();
-  const mayLimit = useAllows()("admin");
-  return (
-    <div class="table">
-      <table>
-        <thead>
-          <tr>
-            <th>Tenant</th>
-            {tenantColumns.map(([title]) => (
-              <th key={title} class="number">
-                {title}
-              </th>
-            ))}
-            <td />
-          </tr>
-        </thead>
-        <tbody>
-          {tenants.map((tenant) => (
-            <tr key={tenant.prefix}>
-              <td class="head">{tenantName(tenant)}</td>
-              {tenantColumns.map(([title, text]) => (
-                <td key={title} class="number" data-unit={text(tenant) && title.toLowerCase()}>
-                  {text(tenant)}
-                </td>
-              ))}
-              <td class="acts">
-                {mayLimit && tenant.prefix !== "" && (
-                  <ChangeButton change={limit(cluster, tenant, onChange)} />
-                )}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
-  );
-}
+const columns: readonly Column<Tenant>[] = [
+  { title: "Tenant", class: "head", cell: tenantName },
+  ...tenantColumns.map(([title, cell]) => ({
+    title,
+    class: "number",
+    cell,
+    unit: () => title.toLowerCase(),
+  })),
+];
 
 const fields: readonly (readonly [name: keyof Limits, label: string, unit: number])[] = [
   ["logs", "Logs", 1],
@@ -108,22 +89,17 @@ const fields: readonly (readonly [name: keyof Limits, label: string, unit: numbe
   ["appendsPerSecond", "Appends a second", 1],
 ];
 
-const limit = (cluster: Cluster, { prefix, limits }: Tenant, onDone: () => void): Change => ({
+const limit = (cluster: Cluster, { prefix, limits }: Tenant): Change => ({
   name: "Set limits",
   says: `The limits apply at once to all tokens whose prefixes begin with ${prefix}. An empty field sets no limit. Nothing is deleted.`,
   fields: fields.map(([name, label, unit]) => (
-    <label key={name}>
-      {label}
-      <input
-        {...{ name, type: "number", min: 0, step: unit === 1 ? 1 : "any" }}
-        defaultValue={limits[name] === null ? "" : String(limits[name] / unit)}
-      />
-    </label>
+    <Field key={name} label={label} name={name} {...limitField(limits[name], unit)} />
   )),
-  run: async (form) => {
-    const given = fields.filter(([name]) => form.get(name) !== "");
-    const values = given.map(([name, , unit]) => [name, Math.round(Number(form.get(name)) * unit)]);
-    await cluster.limit(prefix, Object.fromEntries(values));
-    onDone();
+  run: (form) => {
+    const given = fields.filter(([name]) => form[name] !== "");
+    return cluster.limit(
+      prefix,
+      Object.fromEntries(given.map(([name, , unit]) => [name, limitIn(form[name], unit)])),
+    );
   },
 });

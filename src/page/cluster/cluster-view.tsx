@@ -1,10 +1,10 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
 import { useClusterNow, Verdict } from "../cluster-now.tsx";
-import { type Histories, type Look, useHistory } from "../hooks.ts";
-import { Failure, Time } from "../widgets.tsx";
+import { historyHook, type Look } from "../hooks.ts";
+import { clockOf, Fact, Failure, Time } from "../widgets.tsx";
 import { changesBetween, withElections } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
-import { Members, type Paces, withPaces } from "./members.tsx";
+import { Members, withPaces } from "./members.tsx";
 import { WorldMap } from "./world-map.tsx";
 
 interface Change {
@@ -14,16 +14,16 @@ interface Change {
 
 /** How many of the newest changes are shown. */
 const changesMax = 50;
-const changesSeen: Histories<ClusterStatus, readonly Change[]> = new WeakMap();
-const electionsSeen: Histories<ClusterStatus, readonly number[]> = new WeakMap();
-const pacesSeen: Histories<ClusterStatus, readonly Paces[]> = new WeakMap();
+const useChanges = historyHook(withChanges);
+const useElections = historyHook(withElections);
+const usePaces = historyHook(withPaces);
 
 /** The nodes of the cluster, and what happens to them. */
 export function ClusterView() {
   const { value: status, error } = useClusterNow();
-  const changes = useHistory(changesSeen, status, withChanges, []);
-  const elections = useHistory(electionsSeen, status, withElections, []);
-  const paces = useHistory(pacesSeen, status, withPaces, []);
+  const changes = useChanges(status);
+  const elections = useElections(status);
+  const paces = usePaces(status);
   return (
     <>
       <div class="row">
@@ -67,27 +67,19 @@ function Changes({ changes, status }: ChangesProps) {
   return (
     <section class="card changes" aria-labelledby="changes">
       <dl class="facts">
-        <div>
-          <dt>Leader</dt>
-          <dd>{leader === null ? "none" : `node ${leader}`}</dd>
-        </div>
-        <div>
-          <dt>Term</dt>
-          <dd>{term}</dd>
-        </div>
-        <div>
-          <dt>Committed entries</dt>
-          {/* After a start, a node learns the commit index from a leader. */}
-          <dd>{commitIndex === 0 ? "not known" : commitIndex.toLocaleString("en")}</dd>
-        </div>
+        <Fact name="Leader">{leader === null ? "none" : `node ${leader}`}</Fact>
+        <Fact name="Term">{term}</Fact>
+        {/* After a start, a node learns the commit index from a leader. */}
+        <Fact name="Committed entries">
+          {commitIndex === 0 ? "not known" : commitIndex.toLocaleString("en")}
+        </Fact>
       </dl>
       <h2 id="changes">Since you opened this</h2>
       {changes.length === 0 && <p class="soft">Elections and changes of members appear here.</p>}
       <ol>
         {changes.map(({ text, at }) => (
           <li key={`${at} ${text}`}>
-            <time dateTime={new Date(at).toISOString()}>{new Date(at).toLocaleTimeString("en-GB")}</time>{" "}
-            {text}
+            <Time at={at}>{clockOf(at)}</Time> {text}
           </li>
         ))}
       </ol>

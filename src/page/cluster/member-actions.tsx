@@ -4,8 +4,8 @@ import { toleranceText } from "../../wording/health.ts";
 import { elsewhere, places } from "../../wording/settings.ts";
 import { count } from "../../wording/text.ts";
 import { useClusterNow } from "../cluster-now.tsx";
-import { useAllows, useTimberline } from "../session.ts";
-import { ChangeButton, Menu } from "../widgets.tsx";
+import { useSession } from "../session.ts";
+import { ChangeButton, type Fields, Menu } from "../widgets.tsx";
 
 interface ChangeProps {
   readonly status: ClusterStatus;
@@ -14,9 +14,9 @@ interface ChangeProps {
 /** What can be done to a node. */
 export function MemberActions({ member, status }: ChangeProps & { readonly member: ClusterMember }) {
   const { id, region, state, role, part } = member;
-  const client = useTimberline();
+  const { client, allows } = useSession();
+  const { again } = useClusterNow();
   const change = useChange(status);
-  const allows = useAllows();
   const isChanging = status.configuration?.state !== "stable";
   const others = status.members.filter((other) => other !== member);
   const makeLeader = {
@@ -30,7 +30,7 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
     says: `A new node receives the log. Once it has all of it, it takes the place of node ${id}, which is given up for good. The cluster serves meanwhile.`,
     fields: <RegionField others={others} proposed={region} />,
     isDisabled: isChanging,
-    run: (fields: FormData) => change({ add: [{ region: regionIn(fields) }], remove: [id] }),
+    run: (fields: Fields) => change({ add: [{ region: fields.region as Region }], remove: [id] }),
   };
   const remove = {
     name: "Remove",
@@ -40,33 +40,30 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
     isDisabled: (isChanging && part !== "learner") || status.members.length === 1,
     run: () => change({ remove: [id] }),
   };
-  return (
-    <Menu label="Change" of={`node ${id}`} changes={allows("admin") ? [makeLeader, replace, remove] : []} />
-  );
+  return allows("admin") ? (
+    <Menu of={`node ${id}`} changes={[makeLeader, replace, remove]} onDone={again} />
+  ) : null;
 }
 
 /** Adds a node. */
 export function AddMember({ status }: ChangeProps) {
+  const { again } = useClusterNow();
   const change = useChange(status);
   const add = {
     name: "Add a node",
     says: `A new node receives the log, and counts once it has all of it. ${toleranceWith(status.members, 1)}`,
     fields: <RegionField others={status.members} />,
     isDisabled: status.configuration?.state !== "stable",
-    run: (fields: FormData) => change({ add: [{ region: regionIn(fields) }] }),
+    run: (fields: Fields) => change({ add: [{ region: fields.region as Region }] }),
   };
-  return useAllows()("admin") ? <ChangeButton change={add} /> : null;
+  return useSession().allows("admin") ? <ChangeButton change={add} onDone={again} /> : null;
 }
 
 /** Changes the members, but only if the configuration is still the one that the person has seen. */
-function useChange({ configuration }: ClusterStatus): (change: MembersChange) => Promise<void> {
-  const client = useTimberline();
-  const { again } = useClusterNow();
-  return async (change) => {
-    const expected = configuration === null ? {} : { expectedIndex: configuration.index };
-    await client.cluster().changeMembers({ ...change, ...expected });
-    again();
-  };
+function useChange({ configuration }: ClusterStatus): (change: MembersChange) => Promise<unknown> {
+  const cluster = useSession().client.cluster();
+  const expected = configuration === null ? {} : { expectedIndex: configuration.index };
+  return (change) => cluster.changeMembers({ ...change, ...expected });
 }
 
 function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
@@ -74,8 +71,6 @@ function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
 }
 
 const regions = Object.keys(places) as Region[];
-
-const regionIn = (fields: FormData): Region => String(fields.get("region")) as Region;
 
 interface RegionFieldProps {
   /** The other members. Regions without a member come first, because two nodes in one region may fail together. */
@@ -85,19 +80,17 @@ interface RegionFieldProps {
 
 function RegionField({ others, proposed }: RegionFieldProps) {
   const used = others.map(({ region }) => elsewhere[region] ?? region);
-  const [free, taken] = [false, true].map((isTaken) =>
-    regions.filter((region) => !(region in elsewhere) && used.includes(region) === isTaken),
-  );
+  const usable = regions.filter((region) => !(region in elsewhere));
   const groups = {
-    "Without a node": free,
-    "With a node: both may fail together": taken,
+    "Without a node": usable.filter((region) => !used.includes(region)),
+    "With a node: both may fail together": usable.filter((region) => used.includes(region)),
     "No objects there: it starts elsewhere": regions.filter((region) => region in elsewhere),
   };
   return (
     <label>
       Where the new node lives
       <select name="region">
-        {Object.entries(groups).map(([group, members = []]) => (
+        {Object.entries(groups).map(([group, members]) => (
           <optgroup key={group} label={group}>
             {members.map((region) => (
               <option key={region} value={region} selected={region === proposed}>

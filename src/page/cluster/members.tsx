@@ -3,6 +3,7 @@ import { storageShare } from "../../wording/health.ts";
 import { places } from "../../wording/settings.ts";
 import { size } from "../../wording/text.ts";
 import type { Look } from "../hooks.ts";
+import { type Column, Table } from "../widgets.tsx";
 import { MemberActions } from "./member-actions.tsx";
 
 interface MembersProps {
@@ -13,63 +14,39 @@ interface MembersProps {
 /** The table of the nodes. */
 export function Members({ status, paces }: MembersProps) {
   const paceMax = Math.max(1, ...paces.flatMap((pace) => [...pace.values()]));
-  return (
-    <div class="table">
-      <table class="members">
-        <thead>
-          <tr>
-            <th>Node</th>
-            <th>Region</th>
-            <th>Role</th>
-            <th>State</th>
-            <th class="number">Round trip</th>
-            <th class="number">Behind</th>
-            <th class="number minor">Entries a second</th>
-            <th class="number">Storage</th>
-            <td />
-          </tr>
-        </thead>
-        <tbody>
-          {status.members.map((member) => (
-            <tr key={member.id}>
-              <th scope="row">{member.id}</th>
-              <td class="head">
-                <span class="place">{places[member.region as Region]}</span>{" "}
-                <span class="soft">{member.region}</span>
-              </td>
-              <td>{roleOf(member)}</td>
-              <td class={stateOf(member).level}>{stateOf(member).text}</td>
-              <td class="number">{roundTripOf(member)}</td>
-              <td class={`number ${member.lag === 0 ? "minor" : ""}`} data-unit="behind">
-                {member.lag?.toLocaleString("en")}
-              </td>
-              <td class="number minor">
-                <Sparkline values={paces.map((pace) => pace.get(member.id) ?? null)} max={paceMax} />{" "}
-                <span class="pace">{paces.at(-1)?.get(member.id)?.toFixed()}</span>
-              </td>
-              <td class="number">
-                <Storage of={member} />
-              </td>
-              <td class="acts">
-                <MemberActions member={member} status={status} />
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
-  );
-}
-
-/** How much storage a node uses, and what share of its limit that is. */
-function Storage({ of: member }: { readonly of: ClusterMember }) {
-  const share = storageShare(member);
-  if (share === null) return null;
-  return (
+  const paceOf = ({ id }: ClusterMember) => (
     <>
-      {size(member.storageBytes ?? 0)} ({Math.round(share * 100)} %)
+      <Sparkline values={paces.map((pace) => pace.get(id) ?? null)} max={paceMax} />{" "}
+      <span class="pace">{paces.at(-1)?.get(id)?.toFixed()}</span>
     </>
   );
+  const columns: readonly Column<ClusterMember>[] = [
+    { title: "Node", isHeader: true, cell: ({ id }) => id },
+    { title: "Region", class: "head", cell: regionOf },
+    { title: "Role", cell: roleOf },
+    { title: "State", cell: (member) => <span class={stateOf(member).level}>{stateOf(member).text}</span> },
+    { title: "Round trip", class: "number", cell: roundTripOf },
+    { title: "Behind", class: "number", cell: lagOf, unit: () => "behind" },
+    { title: "Entries a second", class: "number minor", cell: paceOf },
+    { title: "Storage", class: "number", cell: storageOf },
+    { class: "acts", cell: (member) => <MemberActions member={member} status={status} /> },
+  ];
+  return <Table columns={columns} rows={status.members} by="id" />;
+}
+
+const regionOf = ({ region }: ClusterMember) => (
+  <>
+    <span class="place">{places[region as Region]}</span> <span class="soft">{region}</span>
+  </>
+);
+
+const lagOf = ({ lag }: ClusterMember) =>
+  lag === 0 ? <span class="minor">0</span> : lag?.toLocaleString("en");
+
+/** How much storage a node uses, and what share of its limit that is. */
+function storageOf(member: ClusterMember): string | null {
+  const share = storageShare(member);
+  return share === null ? null : `${size(member.storageBytes ?? 0)} (${Math.round(share * 100)} %)`;
 }
 
 function roleOf({ role, part }: ClusterMember) {
@@ -89,13 +66,8 @@ export function roundTripOf({ state, roundTripMs }: ClusterMember): string | und
 }
 
 /** The state of a node in words. If several findings apply, it is the worst one. */
-export function stateOf({
-  state,
-  part,
-  asleep,
-  corruptEntries = 0,
-  damagedRows = 0,
-}: ClusterMember): MemberState {
+export function stateOf(member: ClusterMember): MemberState {
+  const { state, part, asleep, corruptEntries = 0, damagedRows = 0 } = member;
   if (state === "unreachable") return { level: "bad", text: "does not answer" };
   if (state === "absent") return { level: "bad", text: "has no storage" };
   if (state === "prepared") return { level: "warning", text: "waits for the others to begin" };
@@ -107,7 +79,7 @@ export function stateOf({
 }
 
 /** Entries a second that each node wrote, by id, at one time. A node that did not answer is left out. */
-export type Paces = ReadonlyMap<number, number>;
+type Paces = ReadonlyMap<number, number>;
 
 /** How many samples are kept: about two minutes. */
 const pacesMax = 120;

@@ -63,12 +63,7 @@ const places: Readonly<Record<Region, readonly [number, number]>> = {
   me: [50, 26],
 };
 
-/** A point on the map. One unit of the map is one degree. */
-const pointOf = ([longitude, latitude]: readonly [number, number]) => ({
-  x: longitude - west + step,
-  y: north - latitude + step,
-});
-
+/** The land as a path. One unit of the map is one degree. */
 const dots = land
   .flatMap((row, y) =>
     Array.from(row, (cell, x) => (cell === "#" ? `M${(x + 1) * step} ${(y + 1) * step}h0` : "")),
@@ -82,12 +77,12 @@ const apart = 18;
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
-    const { x, y } = pointOf(places[member.region as Region]);
-    return { member, x: x + before * apart, y };
+    const [longitude, latitude] = places[member.region as Region];
+    return { member, x: longitude - west + step + before * apart, y: north - latitude + step };
   });
   const centre = placed.find(({ member }) => member.id === leader);
   return (
-    <svg class="map" viewBox="24 0 340 138" role="img" aria-label={inWords(members, leader)}>
+    <svg class="box map" viewBox="24 0 340 138" role="img" aria-label={inWords(members, leader)}>
       <path class="land" d={dots} />
       {centre &&
         placed

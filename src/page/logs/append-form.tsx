@@ -1,47 +1,29 @@
-import type { TargetedSubmitEvent } from "preact";
 import { useState } from "preact/hooks";
 import type { AppendOptions } from "../../client/appending.ts";
 import type { RecordInput } from "../../client/codec.ts";
 import type { Log } from "../../client/log.ts";
 import { useClusterNow } from "../cluster-now.tsx";
-import { Failure } from "../widgets.tsx";
-
-/** What became of the last append; null: there was none, or it is not over. */
-type Outcome = { readonly seq: number } | { readonly error: unknown } | null;
+import { useSession } from "../session.ts";
+import { Check, Failure, Field, type Fields, useSubmit } from "../widgets.tsx";
 
 /** Appends one record. */
 export function AppendForm({ log }: { readonly log: Log }) {
-  const [outcome, setOutcome] = useState<Outcome>(null);
-  const [isRunning, setRunning] = useState(false);
+  const [outcome, setOutcome] = useState("");
   const waiting = useWaiting();
-  const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
-    event.preventDefault();
-    const form = event.currentTarget;
-    setOutcome(null);
-    setRunning(true);
-    try {
-      const fields = new FormData(form);
-      const { start } = await log.append(recordIn(fields), conditionsIn(fields));
-      (form.elements.namedItem("value") as HTMLTextAreaElement).value = "";
-      setOutcome({ seq: start });
-    } catch (error) {
-      setOutcome({ error });
-    } finally {
-      setRunning(false);
-    }
-  };
+  const { onSubmit, isRunning, error } = useSubmit(async (fields, form) => {
+    setOutcome("");
+    const { start } = await log.append(recordIn(fields), conditionsIn(fields));
+    (form.elements.namedItem("value") as HTMLTextAreaElement).value = "";
+    setOutcome(`It is record ${start.toLocaleString("en")}.`);
+  });
   return (
-    <form class="card append" onSubmit={submit} aria-labelledby="append">
+    <form class="card stack append" onSubmit={onSubmit} aria-labelledby="append">
       <div class="row">
         <h2 id="append" class="grow">
           Append a record
         </h2>
-        <label class="check">
-          <input type="radio" name="form" value="json" defaultChecked /> JSON
-        </label>
-        <label class="check">
-          <input type="radio" name="form" value="text" /> Text
-        </label>
+        <Check label="JSON" type="radio" name="form" value="json" defaultChecked />
+        <Check label="Text" type="radio" name="form" value="text" />
       </div>
       <textarea
         name="value"
@@ -57,27 +39,18 @@ export function AppendForm({ log }: { readonly log: Log }) {
             Headers, one on each line
             <textarea name="headers" rows={2} spellcheck={false} placeholder="name: value" />
           </label>
-          <label>
-            Only if the next number is
-            <input name="expected" inputMode="numeric" pattern="[0-9]+" />
-          </label>
-          <label>
-            Fencing token
-            <input name="fencing" autocomplete="off" />
-          </label>
-          <label class="check wide">
-            <input name="close" type="checkbox" /> Close the log with this record. That can't be undone.
-          </label>
+          <Field label="Only if the next number is" name="expected" inputMode="numeric" pattern="[0-9]+" />
+          <Field label="Fencing token" name="fencing" />
+          <Check label="Close the log with this record. That can't be undone." type="checkbox" name="close" />
         </div>
       </details>
-      {outcome !== null && "error" in outcome && <Failure of={outcome.error} />}
+      <Failure of={error} />
       <div class="row">
         <button type="submit" class="primary" disabled={isRunning}>
           Append
         </button>
         <span role="status" class="soft">
-          {isRunning && waiting}
-          {outcome !== null && "seq" in outcome && `It is record ${outcome.seq.toLocaleString("en")}.`}
+          {isRunning ? waiting : outcome}
         </span>
       </div>
     </form>
@@ -86,17 +59,16 @@ export function AppendForm({ log }: { readonly log: Log }) {
 
 /** What an append waits for, as far as the page knows. The client retries the append for a minute. */
 function useWaiting(): string {
-  const { silentSince, isLeaderless } = useClusterNow();
+  const { silentSince } = useSession();
+  const { isLeaderless } = useClusterNow();
   if (silentSince !== null) return "Not confirmed yet: the API does not answer. The page tries again.";
   if (isLeaderless) return "Not confirmed yet: the cluster has no leader. The page tries again.";
   return "Waiting until a majority of the nodes has it …";
 }
 
 /** Throws if the value is not JSON, or a line is not a header. */
-function recordIn(fields: FormData): RecordInput {
-  const value = String(fields.get("value"));
-  const headers = headersIn(String(fields.get("headers")));
-  return fields.get("form") === "json" ? { json: jsonIn(value), headers } : { data: value, headers };
+function recordIn({ form, value = "", headers = "" }: Fields): RecordInput {
+  return { headers: headersIn(headers), ...(form === "json" ? { json: jsonIn(value) } : { data: value }) };
 }
 
 function jsonIn(text: string): unknown {
@@ -119,11 +91,10 @@ function headersIn(text: string): Readonly<Record<string, string>> {
 }
 
 /** An empty field sets no condition. */
-function conditionsIn(fields: FormData): AppendOptions {
-  const [expected, fencing] = [String(fields.get("expected")), String(fields.get("fencing"))];
+function conditionsIn({ expected, fencing, close }: Fields): AppendOptions {
   return {
-    ...(expected === "" ? {} : { expectedSeq: Number(expected) }),
-    ...(fencing === "" ? {} : { fencingToken: fencing }),
-    ...(fields.has("close") ? { close: true } : {}),
+    ...(expected && { expectedSeq: Number(expected) }),
+    ...(fencing && { fencingToken: fencing }),
+    ...(close && { close: true }),
   };
 }

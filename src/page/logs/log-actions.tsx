@@ -1,63 +1,41 @@
 import type { Log } from "../../client/log.ts";
 import type { LogDescription, Retention } from "../../client/log-description.ts";
 import { timeUnits, unitOf } from "../../wording/text.ts";
-import { logAddress, useAllows } from "../session.ts";
-import { type Change, Menu } from "../widgets.tsx";
-
-interface LogActionsProps {
-  readonly log: Log;
-  readonly description: LogDescription;
-  /** The log has changed. */
-  readonly onDone: () => void;
-}
+import { type Access, logAddress } from "../session.ts";
+import { type Change, Field, type Fields, limitField, limitIn } from "../widgets.tsx";
 
 /** What can be done to a whole log, as far as the token allows it. */
-export function LogActions({ log, description, onDone }: LogActionsProps) {
-  const allows = useAllows();
-  const changes = [
+export function changesOf(log: Log, description: LogDescription, { allows }: Access): readonly Change[] {
+  return [
     ...(allows("append", log.name) ? [fence, close] : []),
     ...(allows("admin", log.name) ? [fork, retain, trim, remove] : []),
-  ].map((changeOf): Change => {
-    const change = changeOf(log, description);
-    return { ...change, run: (fields) => change.run(fields).then(onDone) };
-  });
-  return <Menu label="Change" of={log.name} changes={changes} />;
+  ].map((changeOf) => changeOf(log, description));
 }
 
-const field = (fields: FormData, name: string): string => String(fields.get(name)).trim();
+/** The attributes of a field for a place among the records of a log. */
+const placeField = (min: number, max: number) =>
+  ({ name: "place", type: "number", required: true, min, max }) as const;
 
 const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
   name: "Fork",
   says: "Makes a new log that begins with this log's records, without copying them. This log stays as it is.",
   fields: (
     <>
-      <label>
-        Name of the new log
-        <input name="name" required autocomplete="off" />
-      </label>
-      <label>
-        With the records before
-        <input name="until" type="number" required min={earliest} max={tail} defaultValue={String(tail)} />
-      </label>
+      <Field label="Name of the new log" name="name" required />
+      <Field label="With the records before" {...placeField(earliest, tail)} defaultValue={tail} />
     </>
   ),
-  run: async (fields) => {
-    const name = field(fields, "name");
-    await log.fork(name, { until: Number(field(fields, "until")) });
-    location.hash = logAddress(name);
+  run: async ({ name = "", place }) => {
+    await log.fork(name.trim(), { until: Number(place) });
+    location.hash = logAddress(name.trim());
   },
 });
 
 const fence = (log: Log, { fencingToken }: LogDescription): Change => ({
   name: "Fence",
   says: "From now on, only appends with this token, or with none, are accepted. A writer that has another token is refused.",
-  fields: (
-    <label>
-      Fencing token; empty: none
-      <input name="token" defaultValue={fencingToken ?? ""} autocomplete="off" />
-    </label>
-  ),
-  run: (fields) => log.fence(field(fields, "token") || null, { expected: fencingToken }),
+  fields: <Field label="Fencing token; empty: none" name="token" defaultValue={fencingToken ?? ""} />,
+  run: ({ token }) => log.fence(token?.trim() || null, { expected: fencingToken }),
 });
 
 const retain = (log: Log, { retention }: LogDescription): Change => ({
@@ -70,15 +48,10 @@ const retain = (log: Log, { retention }: LogDescription): Change => ({
 const trim = (log: Log, { earliest, tail }: LogDescription): Change => ({
   name: "Trim",
   says: "Drops the oldest records for good. The others keep their numbers.",
-  fields: (
-    <label>
-      Drop all records before
-      <input name="before" type="number" required min={earliest} max={tail} defaultValue={String(earliest)} />
-    </label>
-  ),
+  fields: <Field label="Drop all records before" {...placeField(earliest, tail)} defaultValue={earliest} />,
   isFinal: true,
   isDisabled: earliest === tail,
-  run: (fields) => log.trim(Number(field(fields, "before"))),
+  run: ({ place }) => log.trim(Number(place)),
 });
 
 const close = (log: Log, { closed }: LogDescription): Change => ({
@@ -104,15 +77,12 @@ const mib = 2 ** 20;
 
 /** The limits of a log in a form. `retentionIn` reads them. */
 export function RetentionFields({ of: retention }: { readonly of?: Retention }) {
-  const { ageMs = null, records = null, bytes = null } = retention ?? {};
+  const { ageMs, records, bytes } = retention ?? {};
   const [, unitMs] = unitOf(ageMs ?? 0);
   return (
     <fieldset class="retention">
       <legend>How much the log keeps. An empty field sets no limit.</legend>
-      <label>
-        Age
-        <input {...{ name: "age", ...number }} defaultValue={ageMs === null ? "" : String(ageMs / unitMs)} />
-      </label>
+      <Field label="Age" name="age" {...limitField(ageMs, unitMs)} />
       <label>
         Unit
         <select name="unit">
@@ -123,28 +93,12 @@ export function RetentionFields({ of: retention }: { readonly of?: Retention }) 
           ))}
         </select>
       </label>
-      <label>
-        Records
-        <input {...{ name: "records", ...number, step: 1 }} defaultValue={String(records ?? "")} />
-      </label>
-      <label>
-        Size, MiB
-        <input {...{ name: "size", ...number }} defaultValue={bytes === null ? "" : String(bytes / mib)} />
-      </label>
+      <Field label="Records" name="records" {...limitField(records)} />
+      <Field label="Size, MiB" name="size" {...limitField(bytes, mib)} />
     </fieldset>
   );
 }
 
-const number = { type: "number", min: 0, step: "any" } as const;
-
-export function retentionIn(fields: FormData): Retention {
-  const bound = (name: string, unit: number): number | null => {
-    const text = String(fields.get(name));
-    return text === "" ? null : Math.round(Number(text) * unit);
-  };
-  return {
-    ageMs: bound("age", Number(fields.get("unit"))),
-    records: bound("records", 1),
-    bytes: bound("size", mib),
-  };
+export function retentionIn({ age, unit, records, size }: Fields): Retention {
+  return { ageMs: limitIn(age, Number(unit)), records: limitIn(records), bytes: limitIn(size, mib) };
 }

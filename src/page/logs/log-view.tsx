@@ -1,73 +1,50 @@
 import type { ComponentChildren } from "preact";
-import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { retentionText } from "../../wording/settings.ts";
 import { exactSpan, size } from "../../wording/text.ts";
-import { useAnswer } from "../hooks.ts";
-import { logAddress, useAllows, useTimberline } from "../session.ts";
-import { Failure, Time } from "../widgets.tsx";
+import { type Asked, useAnswer } from "../hooks.ts";
+import { logAddress, useSession } from "../session.ts";
+import { Fact, Failure, Menu, Time } from "../widgets.tsx";
 import { AppendForm } from "./append-form.tsx";
 import { Consumers } from "./consumers.tsx";
-import { LogActions } from "./log-actions.tsx";
-import { type Reading, RecordsPane, useRecords } from "./records-pane.tsx";
+import { changesOf } from "./log-actions.tsx";
+import { RecordsPane, useRecords } from "./records-pane.tsx";
 
 /** How often the facts of the log are asked for, ms. */
 const everyMs = 2_000;
 
 /** One log. */
 export function LogView({ name }: { readonly name: string }) {
-  const log = useTimberline().log(name);
-  const { value, error, again } = useAnswer(
-    (signal) => log.describe({ consistency: "local", signal }),
-    name,
-    everyMs,
-  );
-  if (value !== undefined) return <FoundLog log={log} described={value} error={error} onDone={again} />;
+  const log = useSession().client.log(name);
+  const asked = useAnswer((signal) => log.describe({ consistency: "local", signal }), name, everyMs);
+  if (asked.value !== undefined) return <FoundLog {...asked} value={asked.value} />;
   return (
     <>
       <Title name={name} />
-      <Failure of={error} />
+      <Failure of={asked.error} />
     </>
   );
 }
 
-interface FoundLogProps {
-  readonly log: Log;
-  readonly described: LogDescription;
-  readonly error: unknown;
-  /** The log has changed. */
-  readonly onDone: () => void;
-}
-
-function FoundLog({ log, described, error, onDone }: FoundLogProps) {
-  const reading = useRecords(log, described);
-  const description = withNews(described, reading);
-  const allows = useAllows();
+function FoundLog({ value, error, again }: Asked<LogDescription> & { readonly value: LogDescription }) {
+  const session = useSession();
+  const log = session.client.log(value.name);
+  const reading = useRecords(log, value);
+  const { description } = reading;
   return (
     <>
       <Title name={log.name}>
-        <LogActions log={log} description={description} onDone={onDone} />
+        <Menu of={log.name} changes={changesOf(log, description, session)} onDone={again} />
       </Title>
       <Failure of={error} />
       <Facts of={description} />
-      <RecordsPane reading={reading} description={description} />
-      {!description.closed && allows("append", log.name) && <AppendForm log={log} />}
-      <Consumers log={log} earliest={described.earliest} tail={described.tail} />
-      <Forks of={described} />
+      <RecordsPane {...reading} />
+      {!description.closed && session.allows("append", log.name) && <AppendForm log={log} />}
+      <Consumers log={log} description={value} />
+      <Forks of={value} />
     </>
   );
-}
-
-/** Updates a description from the live records, which are newer than the last poll. */
-function withNews(log: LogDescription, { records, isClosed }: Reading): LogDescription {
-  const { seq, timestamp } = records.at(-1) ?? { seq: -1, timestamp: 0 };
-  return {
-    ...log,
-    tail: Math.max(log.tail, seq + 1),
-    timestamp: Math.max(log.timestamp, timestamp),
-    closed: log.closed || isClosed,
-  };
 }
 
 function Title({ name, children }: { readonly name: string; readonly children?: ComponentChildren }) {
@@ -107,31 +84,20 @@ function Facts({ of: log }: { readonly of: LogDescription }) {
   );
 }
 
-function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
-  return (
-    <div>
-      <dt>{name}</dt>
-      <dd>{children}</dd>
-    </div>
-  );
-}
-
 /** The most forks that are shown. */
 const forksMax = 100;
 
-interface Relatives {
-  /** Names, the oldest first; the last one is the log's own source. */
-  readonly sources: readonly string[];
-  readonly forks: readonly LogDescription[];
-  readonly hasMore: boolean;
-}
-
 /** Where a log comes from, and what was forked from it; nothing if there is neither. */
 function Forks({ of: log }: { readonly of: LogDescription }) {
-  const client = useTimberline();
-  const { value, error } = useAnswer((signal) => relativesOf(client, log, signal), log.name);
-  if (value === undefined || value.sources.length + value.forks.length === 0) return <Failure of={error} />;
-  const { sources, forks, hasMore } = value;
+  const { client } = useSession();
+  const query = { forksOf: log.name, limit: forksMax, consistency: "local" } as const;
+  const { value, error } = useAnswer(
+    (signal) => Promise.all([sourcesOf(client, log, signal), client.logsPage({ ...query, signal })]),
+    log.name,
+  );
+  if (value === undefined) return <Failure of={error} />;
+  const [sources, { logs: forks, cursor }] = value;
+  if (sources.length + forks.length === 0) return <Failure of={error} />;
   const own = (
     <li>
       <strong>{log.name}</strong> <Start of={log} />
@@ -141,7 +107,7 @@ function Forks({ of: log }: { readonly of: LogDescription }) {
             <LogLink to={fork.name} /> <Start of={fork} />
           </li>
         ))}
-        {hasMore && <li class="soft">and more</li>}
+        {cursor !== null && <li class="soft">and more</li>}
       </ul>
     </li>
   );
@@ -166,14 +132,7 @@ function Start({ of: { fork } }: { readonly of: LogDescription }) {
   return fork && <span class="soft">has its own records from {fork.until.toLocaleString("en")}</span>;
 }
 
-async function relativesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<Relatives> {
-  const [sources, { logs: forks, cursor }] = await Promise.all([
-    sourcesOf(client, log, signal),
-    client.logsPage({ forksOf: log.name, limit: forksMax, consistency: "local", signal }),
-  ]);
-  return { sources, forks, hasMore: cursor !== null };
-}
-
+/** The names of the logs that a log comes from, the oldest first. The last one is its own source. */
 async function sourcesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<string[]> {
   if (log.fork === null) return [];
   const { source } = log.fork;

@@ -4,13 +4,13 @@ import type { LogsPage } from "../../client/timberline.ts";
 import { retentionText } from "../../wording/settings.ts";
 import { rounded, size } from "../../wording/text.ts";
 import { type Asked, useAnswer } from "../hooks.ts";
-import { logAddress, url, useAllows, useTimberline, type ViewProps } from "../session.ts";
-import { ChangeButton, Failure, Time } from "../widgets.tsx";
+import { logAddress, url, useSession } from "../session.ts";
+import { ChangeButton, type Column, Failure, Field, type Fields, Table, Time } from "../widgets.tsx";
 import { RetentionFields, retentionIn } from "./log-actions.tsx";
 import { LogLink, LogView } from "./log-view.tsx";
 
-export function Logs({ rest: name }: ViewProps) {
-  return name === "" ? <LogList /> : <LogView key={name} name={name} />;
+export function Logs({ rest: name }: { readonly rest: string }) {
+  return name === "" ? <LogList /> : <LogView name={name} />;
 }
 
 /** A search begins when nothing was typed for this long, ms. */
@@ -68,7 +68,7 @@ function LogList() {
       </div>
       <Search place={place} prefix={place.prefix ?? value?.prefix ?? ""} go={go} />
       <Failure of={error} />
-      {value && value.logs.length > 0 && <LogTable logs={value.logs} />}
+      {value && value.logs.length > 0 && <Table columns={columns} rows={value.logs} by="name" />}
       <div role="status" class="soft">
         {value?.place === place && value.logs.length === 0 && <NothingFound at={place} />}
       </div>
@@ -78,12 +78,12 @@ function LogList() {
 }
 
 function NothingFound({ at: { prefix, contains, cursors } }: { readonly at: ListPlace }) {
-  const { name } = useTimberline().cluster();
+  const { name } = useSession().client.cluster();
   if (cursors.length > 0) return <p>There are no more logs.</p>;
   if (contains || prefix) return <p>No log has such a name.</p>;
   const target = `--url ${url.href.replace(/\/$/, "")}${name === "main" ? "" : ` --cluster ${name}`}`;
   return (
-    <div class="card first">
+    <div class="card stack first">
       <p>There are no logs yet. This makes one, with a first record:</p>
       <pre>{`echo 'first light' | npx timberline append hello ${target}`}</pre>
     </div>
@@ -136,44 +136,27 @@ function Search({ place, prefix, go }: SearchProps) {
   );
 }
 
-function LogTable({ logs }: { readonly logs: readonly ListedLog[] }) {
-  return (
-    <div class="table">
-      <table class="logs">
-        <thead>
-          <tr>
-            <th>Name</th>
-            <th class="number">Records</th>
-            <th class="number minor">Per second</th>
-            <th class="number">Size</th>
-            <th class="minor">Keeps</th>
-            <th>Last change</th>
-          </tr>
-        </thead>
-        <tbody>
-          {logs.map((log) => (
-            <tr key={log.name}>
-              <td class="head">
-                <LogLink to={log.name} />
-                {log.fork && <span class="tag">fork</span>}
-                {log.closed && <span class="tag">closed</span>}
-              </td>
-              <td class="number" data-unit={log.tail - log.earliest === 1 ? "record" : "records"}>
-                {(log.tail - log.earliest).toLocaleString("en")}
-              </td>
-              <td class="number minor">{log.rate === null ? "" : rounded(log.rate)}</td>
-              <td class="number">{size(log.bytes)}</td>
-              <td class="minor">{retentionText(log.retention)}</td>
-              <td>
-                <Time at={log.timestamp} />
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
-  );
-}
+const nameOf = ({ name, fork, closed }: ListedLog) => (
+  <>
+    <LogLink to={name} />
+    {fork && <span class="tag">fork</span>}
+    {closed && <span class="tag">closed</span>}
+  </>
+);
+
+const columns: readonly Column<ListedLog>[] = [
+  { title: "Name", class: "head", cell: nameOf },
+  {
+    title: "Records",
+    class: "number",
+    cell: ({ earliest, tail }) => (tail - earliest).toLocaleString("en"),
+    unit: ({ earliest, tail }) => (tail - earliest === 1 ? "record" : "records"),
+  },
+  { title: "Per second", class: "number minor", cell: ({ rate }) => rate !== null && rounded(rate) },
+  { title: "Size", class: "number", cell: ({ bytes }) => size(bytes) },
+  { title: "Keeps", class: "minor", cell: ({ retention }) => retentionText(retention) },
+  { title: "Last change", cell: ({ timestamp }) => <Time at={timestamp} /> },
+];
 
 interface PagerProps {
   readonly at: LogsAt;
@@ -189,22 +172,15 @@ function Pager({ at: { place, cursor }, isCurrent, go }: PagerProps) {
     go({ ...place, cursors: to });
     scrollTo(0, 0);
   };
+  const button = (label: string, to: readonly string[] | null) => (
+    <button type="button" disabled={!isCurrent || to === null} onClick={() => to && turn(to)}>
+      {label}
+    </button>
+  );
   return (
     <nav class="row" aria-label="Pages">
-      <button
-        type="button"
-        disabled={!isCurrent || cursors.length === 0}
-        onClick={() => turn(cursors.slice(0, -1))}
-      >
-        Previous
-      </button>
-      <button
-        type="button"
-        disabled={!isCurrent || cursor === null}
-        onClick={() => cursor !== null && turn([...cursors, cursor])}
-      >
-        Next
-      </button>
+      {button("Previous", cursors.length === 0 ? null : cursors.slice(0, -1))}
+      {button("Next", cursor === null ? null : [...cursors, cursor])}
       <span class="soft">Page {cursors.length + 1}</span>
     </nav>
   );
@@ -212,21 +188,18 @@ function Pager({ at: { place, cursor }, isCurrent, go }: PagerProps) {
 
 /** `prefix`: what the names of the listed logs begin with. */
 function NewLog({ prefix }: { readonly prefix: string }) {
-  const client = useTimberline();
+  const { client, allows } = useSession();
   const create = {
     name: "New log",
     says: "Makes an empty log. Slashes may group the names: users/42.",
     fields: (
       <>
-        <label>
-          Name
-          <input name="name" required autocomplete="off" defaultValue={prefix} />
-        </label>
+        <Field label="Name" name="name" required defaultValue={prefix} />
         <RetentionFields />
       </>
     ),
-    run: async (fields: FormData) => {
-      const name = String(fields.get("name")).trim();
+    run: async (fields: Fields) => {
+      const name = String(fields.name).trim();
       const log = client.log(name);
       // The limits are set in a second request, because they would drop records if the log exists.
       if (!(await log.create()).created)
@@ -235,16 +208,18 @@ function NewLog({ prefix }: { readonly prefix: string }) {
       location.hash = logAddress(name);
     },
   };
-  return useAllows()("admin", prefix) ? <ChangeButton change={create} /> : null;
+  return allows("admin", prefix) ? <ChangeButton change={create} /> : null;
 }
+
+type PageAt = (cursor: string | undefined, limit: number) => Promise<LogsPage>;
 
 /** Polls a page of the list. */
 function useLogs(place: ListPlace): Asked<LogsAt> {
-  const client = useTimberline();
+  const { client } = useSession();
   const before = useRef(new Map<string, { readonly tail: number; readonly at: number }>());
   const { order, prefix, contains, cursors } = place;
   const ask = async (signal: AbortSignal): Promise<LogsAt> => {
-    const pageAt = (cursor: string | undefined, limit: number): Promise<LogsPage> =>
+    const pageAt: PageAt = (cursor, limit) =>
       client.logsPage({
         ...{ contains, signal, limit, cursor, consistency: "local" },
         ...(prefix === null ? {} : { prefix }),
@@ -252,7 +227,7 @@ function useLogs(place: ListPlace): Asked<LogsAt> {
     const page =
       order === "name"
         ? await pageAt(cursors.at(-1), pageSize)
-        : sorted(await allOf((cursor) => pageAt(cursor, answerSize)), order, Number(cursors.at(-1) ?? 0));
+        : await sortedPage(pageAt, order, Number(cursors.at(-1) ?? 0));
     const at = performance.now();
     const rateOf = ({ name, tail }: LogDescription): number | null => {
       const last = before.current.get(name);
@@ -266,24 +241,19 @@ function useLogs(place: ListPlace): Asked<LogsAt> {
   return useAnswer(ask, place, everyMs[order]);
 }
 
-/** All logs as one page. The API sorts only by name. */
-async function allOf(pageAt: (cursor?: string) => Promise<LogsPage>): Promise<LogsPage> {
-  let page = await pageAt();
+/**
+ * The page that begins at position `start` in this order. Its cursor is the position at which the next page begins. It needs all
+ * logs, because the API sorts only by name.
+ */
+async function sortedPage(pageAt: PageAt, order: "size" | "change", start: number): Promise<LogsPage> {
+  let page = await pageAt(undefined, answerSize);
   const logs = [...page.logs];
   while (page.cursor !== null) {
-    page = await pageAt(page.cursor);
+    page = await pageAt(page.cursor, answerSize);
     logs.push(...page.logs);
   }
-  return { ...page, logs };
-}
-
-/** The page that begins at position `start` in this order. Its cursor is the position at which the next page begins. */
-function sorted({ logs, prefix }: LogsPage, order: "size" | "change", start: number): LogsPage {
   const rankOf = ({ bytes, timestamp }: LogDescription): number => (order === "size" ? bytes : timestamp);
+  logs.sort((a, b) => rankOf(b) - rankOf(a));
   const end = start + pageSize;
-  return {
-    logs: logs.toSorted((a, b) => rankOf(b) - rankOf(a)).slice(start, end),
-    prefix,
-    cursor: end < logs.length ? String(end) : null,
-  };
+  return { ...page, logs: logs.slice(start, end), cursor: end < logs.length ? String(end) : null };
 }

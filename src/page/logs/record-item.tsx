@@ -1,6 +1,7 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
 import { size, visible, visibleLines } from "../../wording/text.ts";
+import { clockOf, Fact, Time } from "../widgets.tsx";
 
 /** The most characters of a value in its line. */
 const lineMax = 400;
@@ -17,24 +18,24 @@ interface RecordItemProps {
 export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst);
   // Hundreds of records are shown, so each one is drawn again only when it is opened or closed.
-  return useMemo(() => {
-    const date = new Date(record.timestamp);
-    return (
+  return useMemo(
+    () => (
       <li>
         <details open={isOpenAtFirst} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
           <summary>
             <span class="seq">{record.seq.toLocaleString("en")}</span>
-            <time dateTime={date.toISOString()} title={date.toLocaleString()}>
-              {clockOf(date)}
-              <span class="minor">.{String(date.getMilliseconds()).padStart(3, "0")}</span>
-            </time>
+            <Time at={record.timestamp}>
+              {dayOf(new Date(record.timestamp))} {clockOf(record.timestamp)}
+              <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
+            </Time>
             <code>{record.text.slice(0, lineMax)}</code>
           </summary>
           {isOpen && <Whole record={record} comesIntoView={!isOpenAtFirst} />}
         </details>
       </li>
-    );
-  }, [record, isOpenAtFirst, isOpen]);
+    ),
+    [record, isOpenAtFirst, isOpen],
+  );
 }
 
 interface WholeProps {
@@ -46,19 +47,22 @@ function Whole({ record, comesIntoView }: WholeProps) {
   const place = useRef<HTMLDivElement>(null);
   const [isAll, setAll] = useState(false);
   const headers = Object.entries(record.headers);
-  const text = useMemo(() => prettyText(record), [record]);
+  const { json, text: line } = record;
+  const text = useMemo(
+    () => (json === undefined ? line : visibleLines(JSON.stringify(json, null, 2))),
+    [record],
+  );
   useLayoutEffect(() => {
-    if (comesIntoView) showFromStart(place.current?.closest("li"));
+    if (comesIntoView) place.current?.closest("li")?.scrollIntoView({ block: "nearest" });
   }, []);
   return (
     <div class="whole" ref={place}>
       {headers.length > 0 && (
         <dl>
           {headers.map(([name, value]) => (
-            <div key={name}>
-              <dt>{visible(name)}</dt>
-              <dd>{visible(value)}</dd>
-            </div>
+            <Fact key={name} name={visible(name)}>
+              {visible(value)}
+            </Fact>
           ))}
         </dl>
       )}
@@ -77,14 +81,6 @@ function Whole({ record, comesIntoView }: WholeProps) {
   );
 }
 
-/** Scrolls the list until a whole record is visible, but not beyond its beginning. */
-function showFromStart(item: Element | null | undefined): void {
-  const list = item?.closest(".records");
-  if (!item || !list) return;
-  const [inner, outer] = [item.getBoundingClientRect(), list.getBoundingClientRect()];
-  list.scrollTop += Math.max(0, Math.min(inner.bottom - outer.bottom, inner.top - outer.top));
-}
-
 /** Gives the value to the person as a file, byte for byte. */
 function save({ seq, json, data, bytes }: LogRecord): void {
   const ending = bytes !== undefined ? "bin" : data !== undefined ? "txt" : "json";
@@ -95,14 +91,9 @@ function save({ seq, json, data, bytes }: LogRecord): void {
   URL.revokeObjectURL(link.href);
 }
 
-/** The time of day, with the date unless it is today. */
-function clockOf(date: Date): string {
-  const two = (part: number): string => String(part).padStart(2, "0");
-  const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(":");
-  const day = `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} `;
-  const isToday = date.toDateString() === new Date().toDateString();
-  return isToday ? clock : day + clock;
-}
+/** The date, unless it is today. Swedish writes it like ISO 8601: `2026-01-31`. */
+const dayOf = (date: Date): string =>
+  date.toDateString() === new Date().toDateString() ? "" : date.toLocaleDateString("sv");
 
 /** The most bytes of a value that are shown. */
 const hexMax = 4_096;
@@ -119,11 +110,6 @@ export function shownOf(record: LogRecord): ShownRecord {
     ...record,
     text: visibleLines(data ?? (bytes === undefined ? JSON.stringify(json) : hexOf(bytes))),
   };
-}
-
-/** The value for people: JSON in lines. */
-function prettyText({ json, text }: ShownRecord): string {
-  return json === undefined ? text : visibleLines(JSON.stringify(json, null, 2));
 }
 
 /** Whether a record's value, headers or number contain `part`, which is in lower case. */

@@ -1,4 +1,3 @@
-import type { TargetedSubmitEvent } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
@@ -7,36 +6,31 @@ import type { Position } from "../../client/reading.ts";
 import { instantOf } from "../../http/instant.ts";
 import { count } from "../../wording/text.ts";
 import { useClusterNow } from "../cluster-now.tsx";
-import { Failure } from "../widgets.tsx";
+import { useSession } from "../session.ts";
+import { Check, Failure, submitTo } from "../widgets.tsx";
 import { contains, RecordItem, type ShownRecord, shownOf } from "./record-item.tsx";
 
-interface RecordsPaneProps {
-  readonly reading: Reading;
-  readonly description: LogDescription;
-}
-
 /** The records of a log: as they come, or from any place. */
-export function RecordsPane({ reading, description }: RecordsPaneProps) {
+export function RecordsPane(reading: Reading) {
   const [filter, setFilter] = useState("");
   const [isOpen, setOpen] = useState(false);
-  const { kind, records, error } = reading;
+  const { kind, records, error, isClosed, go } = reading;
+  const isLive = kind === "live";
   const shown = filter === "" ? records : records.filter((record) => contains(record, filter.toLowerCase()));
   const list = useScrolling(records, kind !== "page");
   return (
     <section aria-labelledby="records">
       <div class="row tools">
         <h2 id="records">Records</h2>
-        <State reading={reading} description={description} />
-        {kind === "live" ? (
-          <button type="button" onClick={reading.pause} disabled={reading.isClosed}>
-            Pause
-          </button>
-        ) : (
-          <button type="button" onClick={reading.follow}>
-            Follow
-          </button>
-        )}
-        <Moves reading={reading} description={description} />
+        <State {...reading} />
+        <button
+          type="button"
+          onClick={() => go({ kind: isLive ? "paused" : "live" })}
+          disabled={isLive && isClosed}
+        >
+          {isLive ? "Pause" : "Follow"}
+        </button>
+        <Moves {...reading} />
         <span class="soft grow" role="status">
           {filter !== "" && `${shown.length} of ${count(records.length, "record")}`}
         </span>
@@ -47,18 +41,11 @@ export function RecordsPane({ reading, description }: RecordsPaneProps) {
           value={filter}
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
-        <label class="check">
-          <input
-            type="checkbox"
-            checked={isOpen}
-            onChange={({ currentTarget }) => setOpen(currentTarget.checked)}
-          />
-          Open all
-        </label>
-        <GoTo go={reading.goTo} />
+        <Check label="Open all" type="checkbox" checked={isOpen} onChange={() => setOpen(!isOpen)} />
+        <GoTo {...reading} />
       </div>
       <Failure of={error} />
-      <div class="records" ref={list}>
+      <div class="box records" ref={list}>
         {shown.length > 0 ? (
           <ol>
             {shown.map((record) => (
@@ -66,7 +53,7 @@ export function RecordsPane({ reading, description }: RecordsPaneProps) {
             ))}
           </ol>
         ) : (
-          <p class="soft">{emptyText(reading, description, filter)}</p>
+          <p class="soft">{emptyText(reading, filter)}</p>
         )}
       </div>
     </section>
@@ -93,20 +80,17 @@ function useScrolling(records: readonly unknown[], isFollowed: boolean) {
 }
 
 /** The buttons for earlier and later records. */
-function Moves({ reading, description }: RecordsPaneProps) {
-  const { records, kind } = reading;
+function Moves({ records, kind, description: { earliest, tail }, go }: Reading) {
   const first = records[0]?.seq ?? 0;
-  const last = records.at(-1)?.seq ?? Number.POSITIVE_INFINITY;
+  const next = (records.at(-1)?.seq ?? tail) + 1;
+  const goEarlier = (): void => go({ kind: "page", from: Math.max(0, first - pageSize), until: first });
+  const goLater = (): void => go({ kind: "page", from: next });
   return (
     <>
-      <button type="button" onClick={reading.goEarlier} disabled={first <= description.earliest}>
+      <button type="button" onClick={goEarlier} disabled={first <= earliest}>
         Earlier
       </button>
-      <button
-        type="button"
-        onClick={reading.goLater}
-        disabled={kind === "live" || last + 1 >= description.tail}
-      >
+      <button type="button" onClick={goLater} disabled={kind === "live" || next >= tail}>
         Later
       </button>
     </>
@@ -114,9 +98,9 @@ function Moves({ reading, description }: RecordsPaneProps) {
 }
 
 /** Whether new records appear by themselves, as far as the page knows. */
-function State({ reading, description: { earliest, tail } }: RecordsPaneProps) {
-  const { kind, isClosed, isLoaded } = reading;
-  const { silentSince, isLeaderless } = useClusterNow();
+function State({ kind, isClosed, isLoaded, description: { earliest, tail } }: Reading) {
+  const { silentSince } = useSession();
+  const { isLeaderless } = useClusterNow();
   if (isClosed) return <span class="state">closed</span>;
   if (kind !== "live") return <span class="state">{kind === "paused" ? "paused" : "not live"}</span>;
   if (silentSince !== null) return <span class="state warning">not connected</span>;
@@ -125,22 +109,17 @@ function State({ reading, description: { earliest, tail } }: RecordsPaneProps) {
   return <span class="state live">live</span>;
 }
 
-function emptyText(reading: Reading, { earliest, tail }: LogDescription, filter: string): string {
-  if (filter !== "" && reading.records.length > 0) return `None of these records contains “${filter}”.`;
-  if (earliest === tail) return "The log has no records now.";
-  return reading.isLoaded && reading.kind === "page" ? "There is no record from there on." : "";
+function emptyText({ kind, records, isLoaded, description }: Reading, filter: string): string {
+  if (filter !== "" && records.length > 0) return `None of these records contains “${filter}”.`;
+  if (description.earliest === description.tail) return "The log has no records now.";
+  return isLoaded && kind === "page" ? "There is no record from there on." : "";
 }
 
 /** Goes to a record by its number, or to the first record since a given time. */
-function GoTo({ go }: { readonly go: (from: Position) => void }) {
-  const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
-    event.preventDefault();
-    const input = event.currentTarget.elements.namedItem("place") as HTMLInputElement;
-    const place = placeIn(input.value);
-    input.setCustomValidity(place === null ? "A number, or a time like 2026-01-31 08:00" : "");
-    if (place === null) input.reportValidity();
-    else go(place);
-  };
+function GoTo({ go }: Reading) {
+  const check = (input: HTMLInputElement): void =>
+    input.setCustomValidity(placeIn(input.value) === null ? "A number, or a time like 2026-01-31 08:00" : "");
+  const submit = submitTo(({ place = "" }) => go({ kind: "page", from: placeIn(place) ?? 0 }));
   return (
     <form class="row go-to" onSubmit={submit}>
       <input
@@ -149,7 +128,7 @@ function GoTo({ go }: { readonly go: (from: Position) => void }) {
         placeholder="Number or time"
         required
         enterkeyhint="go"
-        onInput={({ currentTarget }) => currentTarget.setCustomValidity("")}
+        onInput={({ currentTarget }) => check(currentTarget)}
       />
       <button type="submit">Go to</button>
     </form>
@@ -181,7 +160,7 @@ type Place = { readonly kind: "live" | "paused" } | PagePlace;
 interface PagePlace {
   readonly kind: "page";
   readonly from: Position;
-  readonly until: number | undefined;
+  readonly until?: number;
 }
 
 interface Shown {
@@ -193,15 +172,16 @@ interface Shown {
   readonly error: unknown;
 }
 
+/** Shows a change of the records, or of their state. */
+type Show = (part: Partial<Shown>) => void;
+
 const notLoaded = { isLoaded: false, isClosed: false, error: undefined };
 
-export interface Reading extends Shown {
+interface Reading extends Shown {
   readonly kind: Place["kind"];
-  readonly follow: () => void;
-  readonly pause: () => void;
-  readonly goTo: (from: Position) => void;
-  readonly goEarlier: () => void;
-  readonly goLater: () => void;
+  /** The description of the log, with the news of the live records. */
+  readonly description: LogDescription;
+  readonly go: (place: Place) => void;
 }
 
 /** The records of a log that a person reads, and the moves to other records. Any node serves them, even without a leader. */
@@ -211,7 +191,7 @@ export function useRecords(log: Log, description: LogDescription): Reading {
   useEffect(() => {
     if (place.kind === "paused") return;
     const stop = new AbortController();
-    const show = (part: Partial<Shown>): void => {
+    const show: Show = (part) => {
       if (!stop.signal.aborted) setShown((before) => ({ ...before, ...part, isLoaded: true }));
     };
     setShown((before) => ({ ...before, ...notLoaded }));
@@ -222,18 +202,17 @@ export function useRecords(log: Log, description: LogDescription): Reading {
     reading.catch((error) => show({ error }));
     return () => stop.abort();
   }, [log.name, place]);
+  return { ...shown, kind: place.kind, description: withNews(description, shown), go: setPlace };
+}
 
-  const first = shown.records[0]?.seq ?? 0;
-  const next = (shown.records.at(-1)?.seq ?? -1) + 1;
-  const goTo = (from: Position, until?: number): void => setPlace({ kind: "page", from, until });
+/** Updates a description from the live records, which are newer than the last poll. */
+function withNews(log: LogDescription, { records, isClosed }: Shown): LogDescription {
+  const { seq, timestamp } = records.at(-1) ?? { seq: -1, timestamp: 0 };
   return {
-    ...shown,
-    kind: place.kind,
-    follow: () => setPlace({ kind: "live" }),
-    pause: () => setPlace({ kind: "paused" }),
-    goTo,
-    goEarlier: () => goTo(Math.max(0, first - pageSize), first),
-    goLater: () => goTo(next),
+    ...log,
+    tail: Math.max(log.tail, seq + 1),
+    timestamp: Math.max(log.timestamp, timestamp),
+    closed: log.closed || isClosed,
   };
 }
 
@@ -243,12 +222,7 @@ function firstCount({ bytes, earliest, tail }: LogDescription): number {
   return Math.ceil(Math.min(pageSize, beginBytes / Math.max(1, average)));
 }
 
-async function followEnd(
-  log: Log,
-  length: number,
-  signal: AbortSignal,
-  show: (part: Partial<Shown>) => void,
-): Promise<void> {
+async function followEnd(log: Log, length: number, signal: AbortSignal, show: Show): Promise<void> {
   const last: ShownRecord[] = [];
   let characters = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -275,7 +249,7 @@ async function readPlace(
   log: Log,
   { from, until }: PagePlace,
   signal: AbortSignal,
-  show: (part: Partial<Shown>) => void,
+  show: Show,
 ): Promise<void> {
   const range = until === undefined ? {} : { until };
   const options = { limit: pageSize, consistency: "local", signal, ...range } as const;

@@ -1,20 +1,16 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import UPlot from "uplot";
 import { rounded } from "../../wording/text.ts";
+import { clockOf } from "../widgets.tsx";
 import type { Values } from "./measures.ts";
 
 /** The shortest time that a chart spans, s. */
 const shortestS = 60;
 
-/** The values of a chart's lines at one time, `at`: s since the epoch. */
-interface Point {
-  readonly at: number;
-  readonly values: Values;
-}
-
 interface ChartProps {
   readonly name: string;
-  readonly points: readonly Point[];
+  /** The values of the lines at each time, `at`: s since the epoch. */
+  readonly points: readonly { readonly at: number; readonly values: Values }[];
 }
 
 /** One measure over the last minutes. All charts show their values at the time under the pointer. */
@@ -24,16 +20,17 @@ export function Chart({ name, points }: ChartProps) {
   const point = points[pointed ?? points.length - 1];
   const known = points.flatMap(({ values }) => Object.values(values).filter((value) => value !== null));
   return (
-    <figure class="card">
+    <figure class="card stack">
       <figcaption>
         <h2>{name}</h2>
         <span class="soft">
-          {pointed !== null && point ? `at ${clockOf(point.at)}` : `highest ${textOf(Math.max(0, ...known))}`}
+          {pointed !== null && point ? `at ${timeOf(point.at)}` : `highest ${textOf(Math.max(0, ...known))}`}
         </span>
         <ul>
           {lines.map((line, at) => (
             <li key={line}>
-              <i class={`line-${at % colours}`} /> {line} <b>{textOf(point?.values[line])}</b>
+              <i style={{ color: `var(--line-${at % colours})` }} /> {line}{" "}
+              <b>{textOf(point?.values[line])}</b>
             </li>
           ))}
         </ul>
@@ -46,9 +43,8 @@ export function Chart({ name, points }: ChartProps) {
 /** How many colours the style sheet has for lines. */
 const colours = 7;
 
-interface PlotProps {
+interface PlotProps extends Pick<ChartProps, "points"> {
   readonly lines: readonly string[];
-  readonly points: readonly Point[];
   readonly onPoint: (at: number | null) => void;
 }
 
@@ -61,7 +57,7 @@ function Plot({ lines, points, onPoint }: PlotProps) {
   useEffect(() => {
     const home = place.current;
     if (home === null) return;
-    const created = new UPlot(optionsFor(home, lines, onPoint), data, home);
+    const created = new UPlot(optionsFor(home, { lines, onPoint }), data, home);
     plot.current = created;
     const resized = new ResizeObserver(() => created.setSize(sizeOf(home)));
     resized.observe(home);
@@ -74,7 +70,7 @@ function Plot({ lines, points, onPoint }: PlotProps) {
   return <div ref={place} class="plot" aria-hidden="true" />;
 }
 
-const clockOf = (at: number): string => new Date(at * 1_000).toLocaleTimeString("en-GB");
+const timeOf = (at: number): string => clockOf(at * 1_000);
 
 function textOf(value: number | null | undefined): string {
   return value === null || value === undefined ? "–" : rounded(value);
@@ -86,11 +82,7 @@ const timeWidth = 52;
 /** The style sheet says how high a plot is. */
 const sizeOf = (home: HTMLElement) => ({ width: home.clientWidth, height: home.clientHeight });
 
-function optionsFor(
-  home: HTMLElement,
-  lines: readonly string[],
-  onPoint: (at: number | null) => void,
-): UPlot.Options {
+function optionsFor(home: HTMLElement, { lines, onPoint }: Omit<PlotProps, "points">): UPlot.Options {
   // The colours come from the style sheet, in light and dark.
   const colourOf = (selector: string) => () => {
     const element = home.parentElement?.querySelector(selector);
@@ -106,13 +98,13 @@ function optionsFor(
       y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] },
     },
     axes: [
-      { ...axis, size: 24, space: 80, values: (_, times) => times.map(clockOf) },
+      { ...axis, size: 24, space: 80, values: (_, times) => times.map(timeOf) },
       { ...axis, size: 44, space: 30, values: (_, values) => values.map(shortOf) },
     ],
     series: [
       {},
       ...lines.map((_, at) => ({
-        stroke: colourOf(`.line-${at % colours}`),
+        stroke: colourOf(`li:nth-child(${at + 1}) i`),
         width: 1.5,
         points: { show: false },
       })),

@@ -1,23 +1,23 @@
-import { type Histories, type Look, useAnswer, useHistory } from "../hooks.ts";
-import { useTimberline } from "../session.ts";
+import { historyHook, type Look, useAnswer } from "../hooks.ts";
+import { useSession } from "../session.ts";
 import { Failure } from "../widgets.tsx";
 import { Chart } from "./chart.tsx";
 import { measures, Reading, type Values } from "./measures.ts";
 
-const samplesSeen: Histories<Reading, readonly Sample[]> = new WeakMap();
+const useSamples = historyHook(withSample);
 
 /** How often the nodes are asked for their numbers, ms. Asking wakes no node. */
 const everyMs = 1_000;
 
 /** The work of the cluster, as it happens. */
 export function Rates() {
-  const client = useTimberline();
+  const { client } = useSession();
   const { value: reading, error } = useAnswer(
     async (signal) => new Reading(await client.cluster().metrics({ signal })),
     client,
     everyMs,
   );
-  const samples = useHistory(samplesSeen, reading, withSample, []);
+  const samples = useSamples(reading);
   return (
     <>
       <h1>Rates</h1>
@@ -27,11 +27,11 @@ export function Rates() {
         <code>GET /metrics</code> has more, for Prometheus.
       </p>
       <div class="charts">
-        {measures.map(({ name }, at) => (
+        {measures.map(({ name }, index) => (
           <Chart
             key={name}
             name={name}
-            points={samples.map((sample) => ({ at: sample.at, values: sample.values?.[at] ?? {} }))}
+            points={samples.map(({ at, values }) => ({ at, values: values[index] ?? {} }))}
           />
         ))}
       </div>
@@ -43,8 +43,8 @@ export function Rates() {
 interface Sample {
   /** s since the epoch. */
   readonly at: number;
-  /** The values in the order of `measures`; null: the page was hidden or got no answer. */
-  readonly values: readonly Values[] | null;
+  /** The values in the order of `measures`; empty: the page was hidden or got no answer. */
+  readonly values: readonly Values[];
 }
 
 /** How long samples are kept, s. */
@@ -61,6 +61,6 @@ function withSample(
   const at = now.at / 1_000;
   const elapsedMs = now.at - before.at;
   const values =
-    elapsedMs > gapMs ? null : measures.map(({ of }) => of(before.value, now.value, elapsedMs / 1_000));
+    elapsedMs > gapMs ? [] : measures.map(({ of }) => of(before.value, now.value, elapsedMs / 1_000));
   return [...samples.filter((sample) => sample.at > at - spanS), { at, values }];
 }

@@ -91,6 +91,8 @@ test("a dialog in the cell of a table would be noticed, because its buttons are 
     const copy = document.querySelector("dialog")?.cloneNode(true) as HTMLDialogElement;
     document.querySelector("dialog")?.close();
     copy.removeAttribute("open");
+    // The style sheet keeps a form within its dialog. Without that, the text of a cell makes the form wider.
+    copy.querySelector("form")?.style.setProperty("grid-template-columns", "auto");
     document.querySelector("td.acts")?.append(copy);
     copy.showModal();
   });
