@@ -36,8 +36,7 @@ export async function measureTrips(
         trips.push({ what, client, leader, leastMs, tookMs });
       };
       await measure("append", leaderMs + majorityMs, () => cluster.append(client));
-      // The member that asks the leader is a part of the majority.
-      const confirmMs = client === leader ? majorityMs : Math.max(leaderMs, majorityMs);
+      const confirmMs = leaderMs + nearestReadQuorumMs(leader, client, regions);
       await measure("linearizable read", confirmMs, () => cluster.read(client, "linearizable"));
       await measure("local read", 0, () => cluster.read(client, "local"));
     }
@@ -73,10 +72,23 @@ export async function measureEvents(
   ];
 }
 
-/** The round trip from a leader to the farthest of the nearest others that make a majority with it. */
+const majorityOf = (regions: readonly string[]): number => Math.floor(regions.length / 2) + 1;
+
+/** How long a leader waits until a majority has an entry. */
 function nearestMajorityMs(leader: string, regions: readonly string[]): number {
-  const others = regions.filter((region) => region !== leader).map((region) => roundTripMs(leader, region));
-  return others.sort((a, b) => a - b)[(regions.length - 1) / 2 - 1] ?? 0;
+  return answeredMs(leader, leader, regions, majorityOf(regions));
+}
+
+/** How long a leader waits to confirm a read of `asker`. A read quorum shares two nodes with every majority (decision 21). */
+function nearestReadQuorumMs(leader: string, asker: string, regions: readonly string[]): number {
+  const quorum = Math.min(regions.length, regions.length - majorityOf(regions) + 2);
+  return answeredMs(leader, asker, regions, quorum);
+}
+
+/** When the leader has the answers of `count` members. It needs no round trip to itself, or to the member that asks. */
+function answeredMs(leader: string, asker: string, regions: readonly string[], count: number): number {
+  const answersMs = regions.map((region) => (region === asker ? 0 : roundTripMs(leader, region)));
+  return answersMs.sort((a, b) => a - b)[count - 1] ?? 0;
 }
 
 async function times(count: number, request: () => Promise<number>): Promise<readonly number[]> {
