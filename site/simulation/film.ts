@@ -29,7 +29,7 @@ export const holds =
   (id: NodeId, text: string) =>
   (world: World): boolean => {
     const { disk } = world.server(id);
-    return disk.log.some((entry) => textOf(entry) === text && disk.isDurable(entry));
+    return disk.log.some((entry) => textOf(entry) === text && disk.durable.log.includes(entry));
   };
 
 export const isCommitted =

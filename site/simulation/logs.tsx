@@ -92,7 +92,7 @@ function ServerRow({ world, server, act }: ServerRowProps) {
 
 /** The vote of a node in its term. */
 function voteOf({ disk }: Server): string {
-  const { votedFor } = disk.hardState;
+  const { votedFor } = disk.written.hardState;
   return votedFor === null ? "no vote yet" : `voted for ${votedFor}`;
 }
 

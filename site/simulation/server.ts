@@ -1,19 +1,9 @@
 import { initialConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
-import { Raft } from "../../src/raft/raft.ts";
-import type { ConfirmedRead, Persist } from "../../src/raft/ready.ts";
+import type { Raft } from "../../src/raft/raft.ts";
 import type { RaftTrace } from "../../src/raft/trace.ts";
-import {
-  type Entry,
-  type HardState,
-  type Index,
-  type LogReader,
-  type NodeId,
-  noSnapshot,
-  type Options,
-  type Term,
-  toIndex,
-} from "../../src/raft/types.ts";
+import type { NodeId, Options } from "../../src/raft/types.ts";
+import { Disk } from "../../test/raft/harness/disk.ts";
 import { serveAppend, Waiting } from "./appends.ts";
 import { type Agenda, type AppendRequest, CLIENT, type Mail } from "./network.ts";
 
@@ -65,17 +55,8 @@ export class Server {
   /** Starts or restarts the node with what is on the disk. */
   start(): void {
     this.crash();
-    const { id, size, options, random, trace } = this.#setup;
-    const { disk } = this;
-    const last = disk.log.at(-1);
-    const stored = { hardState: disk.hardState, snapshot: noSnapshot, sleepMark: null };
-    const end = { lastIndex: last?.index ?? toIndex(0), lastTerm: last?.term ?? 0 };
-    const configuration = initialConfiguration(Array.from({ length: size }, () => ""));
-    const base = { configuration, index: toIndex(0) };
-    this.#raft = new Raft(
-      { id, options, base, log: disk, random, trace, ...stored, ...end },
-      this.clock.now(),
-    );
+    const configuration = initialConfiguration(Array.from({ length: this.#setup.size }, () => ""));
+    this.#raft = this.disk.boot({ ...this.#setup, configuration }, this.clock.now());
     // The visitor reads at every node, and sees each commit at once.
     this.#raft.expectCommits(true);
     this.#armAlarm();
@@ -119,31 +100,23 @@ export class Server {
     const raft = this.#raft;
     if (raft === null) return;
     run(raft);
-    const first = this.#take(raft);
-    raft.replicate(this.clock.now());
-    const second = this.#take(raft);
-    this.#waiting.settle(raft.state, [...first.reads, ...second.reads]);
-    if (first.wrote || second.wrote) this.#awaitDisk(raft);
+    const { writes, messages, reads } = this.disk.endCycle(raft, this.clock.now());
+    for (const message of messages) this.#outbox.push([message.to, message]);
+    this.#waiting.settle(raft.state, reads);
+    if (writes.length > 0) this.#awaitDisk(raft);
     else if (this.#syncs === 0) this.#release();
     this.#armAlarm();
-  }
-
-  #take(raft: Raft): { readonly wrote: boolean; readonly reads: readonly ConfirmedRead[] } {
-    const { persist, afterPersist } = raft.ready();
-    if (persist !== null) this.disk.write(persist);
-    for (const message of afterPersist.messages) this.#outbox.push([message.to, message]);
-    return { wrote: persist !== null, reads: afterPersist.reads };
   }
 
   /**
    * Waits for the disk in two events, because a node can die between them: first the data is durable, then its messages leave.
    */
   #awaitDisk(raft: Raft): void {
-    const durable = this.disk.sync();
+    const { written } = this.disk;
     const mark = raft.mark();
     this.#syncs += 1;
     this.#plan(raft, DISK_MS, () => {
-      durable();
+      this.disk.durable = written;
       this.#plan(raft, 0, () => {
         this.#syncs -= 1;
         if (this.#syncs === 0) this.#release();
@@ -170,69 +143,6 @@ export class Server {
     return this.#setup.agenda.after(ms, () => {
       if (this.#raft === raft) run();
     });
-  }
-}
-
-/** What a disk holds. */
-interface Image {
-  readonly hardState: HardState;
-  readonly log: readonly Entry[];
-}
-
-const empty: Image = { hardState: { currentTerm: 0, votedFor: null }, log: [] };
-
-/** The disk of a node. A write takes a moment to become durable; a crash before that undoes it. */
-class Disk implements LogReader {
-  #written = empty;
-  #durable = empty;
-
-  get hardState(): HardState {
-    return this.#written.hardState;
-  }
-
-  get log(): readonly Entry[] {
-    return this.#written.log;
-  }
-
-  /** Whether a crash would keep this entry. */
-  isDurable(entry: Entry): boolean {
-    return this.#durable.log[entry.index - 1] === entry;
-  }
-
-  /** Logs are never compacted here, so the other parts of `Persist` are always empty. */
-  write({ hardState, truncateFrom, append }: Persist): void {
-    const { log } = this.#written;
-    const kept = truncateFrom === null ? log : log.slice(0, truncateFrom - 1);
-    this.#written = { hardState: hardState ?? this.#written.hardState, log: [...kept, ...append] };
-  }
-
-  /** Returns a function to call when all writes so far are durable. */
-  sync(): () => void {
-    const image = this.#written;
-    return () => {
-      this.#durable = image;
-    };
-  }
-
-  crash(): void {
-    this.#written = this.#durable;
-  }
-
-  term(index: Index): Term | null {
-    return index === 0 ? 0 : (this.log[index - 1]?.term ?? null);
-  }
-
-  /** The few small entries of this world always fit into one message. */
-  entries(from: Index, to: Index): readonly Entry[] {
-    return this.log.slice(from - 1, to);
-  }
-
-  rows(from: Index, to: Index): readonly Entry[] {
-    return this.entries(from, to);
-  }
-
-  configuration(): null {
-    return null;
   }
 }
 

@@ -49,7 +49,7 @@ function patienceOf({ state, clock }: Server): number {
 /** A node, in the colour of its term. The ring is its timer: when it is empty, the node asks for votes. */
 function NodeMark({ server, place }: { readonly server: Server; readonly place: Point }) {
   const { id, state } = server;
-  const term = state?.currentTerm ?? server.disk.hardState.currentTerm;
+  const term = state?.currentTerm ?? server.disk.written.hardState.currentTerm;
   const role = state?.role.name ?? "down";
   return (
     <g class={`node ${role} term-${term % 6}`} transform={`translate(${place.x} ${place.y})`}>

@@ -1,10 +1,10 @@
 import type { Configuration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
-import { Raft } from "../../src/raft/raft.ts";
-import { type ConfirmedRead, mayTrail } from "../../src/raft/ready.ts";
+import type { Raft } from "../../src/raft/raft.ts";
+import { mayTrail } from "../../src/raft/ready.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
+import { both, Disk, type Image, type Outputs } from "../raft/harness/disk.ts";
 import { bytesOf } from "../raft/harness/entries.ts";
-import { endOf, type Image, readerOf, written } from "../raft/harness/image.ts";
 import { atOnce, type Core, electionDue, heartbeatDue, options, rebase, silentFor } from "./time.ts";
 
 /** All that makes a difference about one node, as an immutable value. */
@@ -15,11 +15,6 @@ export interface NodeState {
   /** Outputs that wait until `written` is durable. Empty if no write is unfinished. For a leader's messages see `mayTrail`. */
   readonly held: Outputs;
   readonly isWriting: boolean;
-}
-
-export interface Outputs {
-  readonly messages: readonly Message[];
-  readonly reads: readonly ConfirmedRead[];
 }
 
 /** An event at a node. */
@@ -49,20 +44,12 @@ const nothing: Outputs = { messages: [], reads: [] };
 
 /** A node that has just started from its disk. */
 export function boot(id: NodeId, image: Image, configuration: Configuration): NodeState {
-  const core = coreOf(
-    start(id, image, () => image, configuration),
-    atOnce,
-  );
+  const core = coreOf(start(id, new Disk(image), configuration), atOnce);
   return { core, written: image, durable: image, held: nothing, isWriting: false };
 }
 
-function start(id: NodeId, image: Image, present: () => Image, configuration: Configuration): Raft {
-  const { hardState, sleepMark, snapshot } = image;
-  const base = { configuration, index: toIndex(0) };
-  const [log, random] = [readerOf(present), (): number => 0];
-  const stored = { hardState, sleepMark, snapshot, ...endOf(image) };
-  return new Raft({ id, options, base, log, random, ...stored }, atOnce);
-}
+const start = (id: NodeId, disk: Disk, configuration: Configuration): Raft =>
+  disk.boot({ id, options, configuration, random: () => 0 }, atOnce);
 
 /** The state of a node after one input, and the messages that leave it. The real core decides. */
 export function apply(node: NodeState, input: Input): Applied {
@@ -127,42 +114,19 @@ function sync(node: NodeState): Applied {
 }
 
 function run(node: NodeState, now: number, act: (raft: Raft) => void, maySleep = false): Applied {
-  let image = node.written;
-  let { isWriting } = node;
-  // What is sent after an unfinished write waits for it.
-  let isHeld = isWriting;
-  let out = nothing;
-  const raft = restore(node, () => image);
-  const take = (): void => {
-    const { persist, afterPersist } = raft.ready();
-    if (persist !== null) {
-      image = written(image, persist);
-      isWriting = true;
-      isHeld ||= raft.state.role.name !== "leader" || !mayTrail(persist);
-    }
-    out = both(out, afterPersist);
-  };
+  const disk = new Disk(node.written);
+  const raft = start(node.core.id, disk, node.core.configuration);
+  Object.assign(raft.state, structuredClone(node.core));
   act(raft);
-  take();
-  raft.replicate(now, maySleep);
-  take();
-  const after = { core: coreOf(raft, now), written: image, durable: node.durable, isWriting };
+  const { writes, ...out } = disk.endCycle(raft, now, maySleep);
+  const isWriting = node.isWriting || writes.length > 0;
+  const after = { core: coreOf(raft, now), written: disk.written, durable: node.durable, isWriting };
   if (!isWriting) return { node: { ...after, held: nothing }, out };
+  // What is sent after an unfinished write waits for it.
+  const isHeld = node.isWriting || raft.state.role.name !== "leader" || !writes.every(mayTrail);
   if (isHeld) return { node: { ...after, held: both(node.held, out) }, out: nothing };
   const { messages, reads } = out;
   return { node: { ...after, held: { messages: [], reads } }, out: { messages, reads: [] } };
-}
-
-const both = (a: Outputs, b: Outputs): Outputs => ({
-  messages: [...a.messages, ...b.messages],
-  reads: [...a.reads, ...b.reads],
-});
-
-/** The core in that state. Its clock stands at 0. */
-function restore({ core, written }: NodeState, present: () => Image): Raft {
-  const raft = start(core.id, written, present, core.configuration);
-  Object.assign(raft.state, structuredClone(core));
-  return raft;
 }
 
 function coreOf(raft: Raft, now: number): Core {

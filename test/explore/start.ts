@@ -1,22 +1,14 @@
-import { type NodeId, noSnapshot, type Term, toIndex } from "../../src/raft/types.ts";
-import { entriesOf } from "../raft/harness/entries.ts";
-import type { Image } from "../raft/harness/image.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { type Image, imageOf } from "../raft/harness/disk.ts";
 
 /** Each node's disk at the start, by `id - 1`. */
 export type Start = readonly Image[];
-
-const image = (log: readonly Term[], currentTerm: Term, votedFor: NodeId | null): Image => ({
-  hardState: { currentTerm, votedFor },
-  snapshot: noSnapshot,
-  sleepMark: null,
-  log: entriesOf(log),
-});
 
 const mark = { term: 1, leader: 1, index: toIndex(2), round: 1 };
 
 /** The disk of a node of term 1 that sleeps. Node 1 leads. */
 const asleep: Image = {
-  ...image([1, 1], 1, 1),
+  ...imageOf([1, 1], 1, 1),
   sleepMark: mark,
 };
 
@@ -26,21 +18,21 @@ export const starts: Readonly<Record<string, Start>> = {
    * Figure 8 (b) of the paper, with three nodes. Node 1 led term 2 and kept its entry to itself, and node 3
    * did so in term 3. Node 2 voted for both, and all know of term 3.
    */
-  "figure-8": [image([1, 2], 3, null), image([1], 3, 3), image([1, 3], 3, 3)],
+  "figure-8": [imageOf([1, 2], 3, null), imageOf([1], 3, 3), imageOf([1, 3], 3, 3)],
   /** As in figure 7: a log that is complete, one too short, one with an entry that no other node has. */
-  "figure-7": [image([1, 1], 2, 3), image([1], 1, 1), image([1, 2], 2, 3)],
+  "figure-7": [imageOf([1, 1], 2, 3), imageOf([1], 1, 1), imageOf([1, 2], 2, 3)],
   asleep: [asleep, asleep, asleep],
   /** Node 3 still sleeps from an earlier time, and lacks the last entry. */
   "asleep-without-one": [
     { ...asleep, sleepMark: { ...mark, absent: [3] } },
     asleep,
-    { ...image([1], 1, 1), sleepMark: { ...mark, index: toIndex(1), round: 0 } },
+    { ...imageOf([1], 1, 1), sleepMark: { ...mark, index: toIndex(1), round: 0 } },
   ],
 };
 
 /** The disks by name. `empty` is the very beginning, and fits any number of nodes. */
 export function startOf(name: string, nodes: number): Start {
-  const start = starts[name] ?? Array.from({ length: nodes }, () => image([], 0, null));
+  const start = starts[name] ?? Array.from({ length: nodes }, () => imageOf());
   if (start.length !== nodes)
     throw new Error(`${name} is a start for ${start.length} nodes, not for ${nodes}`);
   return start;

@@ -1,12 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { initialConfiguration } from "../../src/raft/configuration.ts";
 import type { AppendEntries, Message } from "../../src/raft/messages.ts";
-import { Raft } from "../../src/raft/raft.ts";
 import { disturbs } from "../../src/raft/sleep.ts";
-import { noSnapshot, type SleepMark, toIndex } from "../../src/raft/types.ts";
+import { type SleepMark, toIndex } from "../../src/raft/types.ts";
 import { Cluster, type ClusterSetup, defaults } from "./harness/cluster.ts";
-import { entriesOf } from "./harness/entries.ts";
-import { readerOf } from "./harness/image.ts";
+import { Disk, imageOf } from "./harness/disk.ts";
 import { between } from "./harness/messages.ts";
 import type { TestNode } from "./harness/node.ts";
 
@@ -583,13 +581,10 @@ describe("leadership is not resumed once anything was sent", () => {
     ["a longer log", { index: toIndex(4) }],
   ])("a mark of %s is ignored", (_, wrong) => {
     const sleepMark = { term: 4, leader: 1, index: toIndex(3), round: 9, ...wrong };
-    const hardState = { currentTerm: 4, votedFor: 1 };
-    const stored = { hardState, sleepMark, snapshot: noSnapshot };
-    const log = readerOf(() => ({ ...stored, log: entriesOf([1, 4, 4]) }));
-    const end = { lastIndex: toIndex(3), lastTerm: 4 };
+    const disk = new Disk({ ...imageOf([1, 4, 4], 4, 1), sleepMark });
     const options = { ...defaults, sleepAfterMs };
-    const base = { configuration: initialConfiguration(["weur", "weur", "weur"]), index: toIndex(0) };
-    const raft = new Raft({ id: 1, options, base, log, random: () => 0, ...stored, ...end }, 0);
+    const configuration = initialConfiguration(["weur", "weur", "weur"]);
+    const raft = disk.boot({ id: 1, options, configuration, random: () => 0 }, 0);
     expect(raft.state).toMatchObject({ role: { name: "follower" }, sleepMark: null, commitIndex: 0 });
     expect(raft.wakeAt()).not.toBeNull();
   });

@@ -1,7 +1,7 @@
 import { decodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { endOf, type Image } from "../raft/harness/image.ts";
+import { endOf, type Image } from "../raft/harness/disk.ts";
 import type { TestNode } from "../raft/harness/node.ts";
 
 /** A log as the paper draws it: the terms, and between brackets the members from there on. */

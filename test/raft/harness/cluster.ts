@@ -1,9 +1,9 @@
 import { initialConfiguration } from "../../../src/raft/configuration.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import type { RaftEvent } from "../../../src/raft/trace.ts";
-import { type NodeId, noSnapshot, type Options, type Term } from "../../../src/raft/types.ts";
-import { entriesOf } from "./entries.ts";
-import { type Clock, TestNode } from "./node.ts";
+import type { NodeId, Options, Term } from "../../../src/raft/types.ts";
+import { imageOf } from "./disk.ts";
+import { TestNode } from "./node.ts";
 
 export const defaults: Options = {
   electionTimeoutMs: 1_000,
@@ -44,7 +44,7 @@ interface Link {
 
 /** Nodes and the messages between them. Nothing is delivered and no time passes unless the test says so. */
 export class Cluster {
-  readonly clock: Clock = { now: 0 };
+  readonly clock = { now: 0 };
   readonly options: Options;
   readonly nodes: readonly TestNode[];
   /** Messages that have left a node and are neither delivered nor lost yet, oldest first. */
@@ -65,10 +65,7 @@ export class Cluster {
     };
     const shared = { configuration, options: this.options, clock: this.clock, send };
     this.nodes = ids.map((id) => {
-      const log = entriesOf(logs[id] ?? []);
-      const currentTerm = currentTerms[id] ?? log.at(-1)?.term ?? 0;
-      const hardState = { currentTerm, votedFor: votes[id] ?? null };
-      const image = { hardState, sleepMark: null, snapshot: noSnapshot, log };
+      const image = imageOf(logs[id], currentTerms[id], votes[id]);
       const told = trace === undefined ? null : (event: RaftEvent): void => trace(id, event);
       return new TestNode({ ...shared, id, random: random(id), image, trace: told });
     });
@@ -103,8 +100,16 @@ export class Cluster {
   /** Removes messages from the network: to be delivered later, twice, or never. */
   take<T extends Type>(type: T, link: Link = {}): readonly Of<T>[] {
     const taken = this.inFlight(type, link);
-    for (const message of taken) this.pool.splice(this.pool.indexOf(message), 1);
+    this.lose(...taken);
     return taken;
+  }
+
+  /** Drops these messages, if they are in flight. */
+  lose(...messages: readonly Message[]): void {
+    for (const message of messages) {
+      const at = this.pool.indexOf(message);
+      if (at !== -1) this.pool.splice(at, 1);
+    }
   }
 
   /** Drops all messages in flight. */
@@ -115,8 +120,7 @@ export class Cluster {
   /** Delivers messages even over links that are cut. */
   deliver(...messages: readonly Message[]): void {
     for (const message of messages) {
-      const at = this.pool.indexOf(message);
-      if (at !== -1) this.pool.splice(at, 1);
+      this.lose(message);
       const node = this.node(message.to);
       if (node.isUp) node.step(message);
     }

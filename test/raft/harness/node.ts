@@ -1,40 +1,22 @@
-import type { Configuration } from "../../../src/raft/configuration.ts";
 import { firstFormat } from "../../../src/raft/format.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import type { Progress } from "../../../src/raft/progress.ts";
-import { Raft } from "../../../src/raft/raft.ts";
-import type { ConfirmedRead, DurableMark, NotTaken, Persist, Ready } from "../../../src/raft/ready.ts";
+import type { Raft } from "../../../src/raft/raft.ts";
+import type { ConfirmedRead, DurableMark, Persist } from "../../../src/raft/ready.ts";
 import type { Leader } from "../../../src/raft/state.ts";
-import type { RaftTrace } from "../../../src/raft/trace.ts";
-import {
-  type Entry,
-  type Index,
-  type NodeId,
-  type Options,
-  type Term,
-  toIndex,
-} from "../../../src/raft/types.ts";
+import { type Entry, type NodeId, type Term, toIndex } from "../../../src/raft/types.ts";
+import { type CoreSetup, Disk, type Effects, type Image } from "./disk.ts";
 import { bytesOf } from "./entries.ts";
-import { endOf, type Image, readerOf, written } from "./image.ts";
 
-export interface Clock {
-  now: number;
-}
-
-export interface NodeSetup {
-  readonly id: NodeId;
-  readonly configuration: Configuration;
-  readonly options: Options;
-  readonly random: () => number;
-  readonly clock: Clock;
+interface NodeSetup extends CoreSetup {
+  readonly clock: { readonly now: number };
   readonly image: Image;
   readonly send: (message: Message) => void;
-  readonly trace?: RaftTrace | null;
 }
 
-type Proposed = { readonly index: Index; readonly term: Term } | NotTaken;
+type Proposed = ReturnType<Raft["propose"]>;
 
-export interface Change {
+interface Change {
   readonly add?: readonly NodeId[];
   readonly remove?: readonly NodeId[];
   readonly expectedIndex?: number | null;
@@ -53,15 +35,13 @@ export class TestNode {
   /** All writes so far, in order. */
   readonly writes: Persist[] = [];
   readonly #setup: NodeSetup;
-  #written: Image;
-  #durable: Image;
-  #held: Ready[] = [];
+  readonly #disk: Disk;
+  #held: Effects[] = [];
 
   constructor(setup: NodeSetup) {
     this.#setup = setup;
-    this.#written = setup.image;
-    this.#durable = setup.image;
-    this.raft = this.#boot();
+    this.#disk = new Disk(setup.image);
+    this.raft = this.#disk.boot(setup, this.now);
   }
 
   get id(): NodeId {
@@ -82,15 +62,15 @@ export class TestNode {
 
   /** The log as the paper draws it: the term of each entry. */
   get terms(): readonly Term[] {
-    return this.#written.log.map(({ term }) => term);
+    return this.log.map(({ term }) => term);
   }
 
   get log(): readonly Entry[] {
-    return this.#written.log;
+    return this.#disk.log;
   }
 
   get durable(): Image {
-    return this.#durable;
+    return this.#disk.durable;
   }
 
   /** Throws unless it leads. */
@@ -121,27 +101,21 @@ export class TestNode {
   }
 
   transfer(to: NodeId): "begun" | "not-leader" | "no-such-peer" {
-    const begun = this.raft.transfer(to, this.now);
-    this.#input(() => {});
-    return begun;
+    return this.#input((raft) => raft.transfer(to, this.now));
   }
 
   /** Adds and removes nodes, by their numbers. */
   change({ add = [], remove = [], expectedIndex = null }: Change): ReturnType<Raft["changeMembers"]> {
     const added = add.map((id) => ({ id, region: "weur" }));
     const expected = expectedIndex === null ? null : toIndex(expectedIndex);
-    const begun = this.raft.changeMembers({ add: added, remove, expectedIndex: expected }, this.now);
-    this.#take();
-    this.#input(() => {});
-    return begun;
+    return this.#input((raft) =>
+      raft.changeMembers({ add: added, remove, expectedIndex: expected }, this.now),
+    );
   }
 
   recover(lost: readonly NodeId[]): ReturnType<Raft["recover"]> {
     this.raft.wake(this.now);
-    const begun = this.raft.recover(lost, 1_000, this.now);
-    this.#take();
-    this.#input(() => {});
-    return begun;
+    return this.#input((raft) => raft.recover(lost, 1_000, this.now));
   }
 
   propose(...texts: readonly string[]): readonly Proposed[] {
@@ -150,13 +124,13 @@ export class TestNode {
 
   /** Proposes entries of a format. */
   proposeIn(format: number, ...texts: readonly string[]): readonly Proposed[] {
-    const results = texts.map((text) => {
-      const result = this.raft.propose(bytesOf(text), format);
-      this.#take();
-      return result;
-    });
-    this.#input(() => {});
-    return results;
+    return this.#input((raft) =>
+      texts.map((text) => {
+        const result = raft.propose(bytesOf(text), format);
+        this.#hold(this.#disk.take(raft));
+        return result;
+      }),
+    );
   }
 
   read(atLeast = 0): number | "not-leader" {
@@ -165,16 +139,12 @@ export class TestNode {
 
   /** A read that a peer hands on, in a term of that peer. */
   readFor(id: NodeId, term: number): number | "not-leader" {
-    const context = this.raft.read(toIndex(0), { id, term: term });
-    this.#input(() => {});
-    return context;
+    return this.#input((raft) => raft.read(toIndex(0), { id, term }));
   }
 
   /** `count` reads that arrive before anything is sent. */
   readTogether(count: number, atLeast = 0): readonly (number | "not-leader")[] {
-    const contexts = Array.from({ length: count }, () => this.raft.read(toIndex(atLeast)));
-    this.#input(() => {});
-    return contexts;
+    return this.#input((raft) => Array.from({ length: count }, () => raft.read(toIndex(atLeast))));
   }
 
   /** Readers begin to wait here, or the last one is gone. */
@@ -189,9 +159,9 @@ export class TestNode {
   /** The host compacts up to `index`, after it removed the rows at `dead`. */
   compact(index: number, ...dead: readonly number[]): void {
     this.#input((raft) => raft.compact(toIndex(index)));
-    const log = this.#written.log.filter((entry) => !dead.includes(entry.index));
-    this.#written = { ...this.#written, log };
-    if (!this.holdWrites) this.#durable = this.#written;
+    const disk = this.#disk;
+    disk.written = { ...disk.written, log: disk.log.filter((entry) => !dead.includes(entry.index)) };
+    if (!this.holdWrites) disk.durable = disk.written;
   }
 
   /** A completion that the test delivers later. */
@@ -203,7 +173,7 @@ export class TestNode {
   sync(): void {
     while (this.#held.length > 0) {
       const mark = this.raft.mark();
-      const hadWrite = this.#held.some(({ persist }) => persist !== null);
+      const hadWrite = this.#held.some(({ writes }) => writes.length > 0);
       this.letOut();
       if (hadWrite) this.#run((raft) => raft.durable(mark, this.now));
     }
@@ -211,54 +181,40 @@ export class TestNode {
 
   /** All writes are durable, but the core is not notified yet. */
   letOut(): void {
-    this.#durable = this.#written;
-    const held = this.#held.splice(0);
-    for (const { afterPersist } of held) {
-      this.reads.push(...afterPersist.reads);
-      for (const message of afterPersist.messages) this.#setup.send(message);
+    this.#disk.durable = this.#disk.written;
+    for (const { reads, messages } of this.#held.splice(0)) {
+      this.reads.push(...reads);
+      for (const message of messages) this.#setup.send(message);
     }
   }
 
   /** Writes that were not durable are lost, and messages that waited for them are never sent. */
   crash(): void {
     this.isUp = false;
-    this.#written = this.#durable;
+    this.#disk.crash();
     this.#held = [];
   }
 
   restart(): void {
     if (this.isUp) this.crash();
     this.isUp = true;
-    this.raft = this.#boot();
+    this.raft = this.#disk.boot(this.#setup, this.now);
   }
 
-  #boot(): Raft {
-    const { id, options, configuration, random, trace = null } = this.#setup;
-    const { hardState, sleepMark, snapshot } = this.#written;
-    const log = readerOf(() => this.#written);
-    const base = { configuration, index: toIndex(0) };
-    const stored = { hardState, sleepMark, snapshot, ...endOf(this.#written) };
-    return new Raft({ id, options, base, log, random, trace, ...stored }, this.now);
-  }
-
-  #input(run: (raft: Raft) => void): void {
-    this.#run(run);
+  #input<T>(run: (raft: Raft) => T): T {
+    const result = this.#run(run);
     if (!this.holdWrites) this.sync();
+    return result;
   }
 
-  #run(run: (raft: Raft) => void): void {
-    run(this.raft);
-    this.#take();
-    this.raft.replicate(this.now);
-    this.#take();
+  #run<T>(run: (raft: Raft) => T): T {
+    const result = run(this.raft);
+    this.#hold(this.#disk.endCycle(this.raft, this.now));
+    return result;
   }
 
-  #take(): void {
-    const ready = this.raft.ready();
-    if (ready.persist !== null) {
-      this.writes.push(ready.persist);
-      this.#written = written(this.#written, ready.persist);
-    }
-    this.#held.push(ready);
+  #hold(effects: Effects): void {
+    this.writes.push(...effects.writes);
+    this.#held.push(effects);
   }
 }
