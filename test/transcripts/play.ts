@@ -1,36 +1,40 @@
-import { type Command, CommandError, parse } from "./command.ts";
-import { isSetup, runCommand } from "./commands.ts";
-import { Stage } from "./stage.ts";
+import { isSetup, Stage } from "./commands.ts";
 import { tellChanges, tellMessage, viewOf } from "./telling.ts";
 
-/** Plays a transcript's commands. Returns the transcript with the actual outcome below each command. */
+/**
+ * Plays a transcript's commands. Returns the transcript with the actual outcome below each command. An invalid command throws an
+ * error with its place.
+ */
 export function play(file: string, text: string): string {
   const stage = new Stage();
-  const lines = parse(file, text).flatMap((line) =>
-    line.kind === "prose" ? [line.text] : [line.text, ...outcome(stage, line).map((what) => `  ${what}`)],
-  );
-  return `${lines.join("\n")}\n`;
+  const lines = text.trimEnd().split("\n");
+  const played = lines.flatMap((line, i) => {
+    // Indented lines are outcomes, and are written again.
+    if (line.startsWith("  ")) return [];
+    if (line === "" || line.startsWith("#")) return [line];
+    try {
+      return [line, ...outcome(stage, line.split(/\s+/)).map((what) => `  ${what}`)];
+    } catch (cause) {
+      const why = cause instanceof Error ? cause.message : String(cause);
+      throw new Error(`${file}:${i + 1}: "${line}": ${why}`, { cause });
+    }
+  });
+  return `${played.join("\n")}\n`;
 }
 
-function outcome(stage: Stage, command: Command): readonly string[] {
-  if (!stage.isOpen && isSetup(command.words)) return attempt(command, stage);
+function outcome(stage: Stage, words: readonly string[]): readonly string[] {
+  const [name = ""] = words;
+  if (isSetup(name)) {
+    stage.run(words);
+    return [];
+  }
   const { cluster } = stage;
   const sentBefore = cluster.sent.length;
   const before = cluster.nodes.map(viewOf);
-  const said = attempt(command, stage);
+  stage.run(words);
   const changes = cluster.nodes.flatMap((node, i) => tellChanges(node, before[i] ?? viewOf(node)));
   const sent = cluster.sent.slice(sentBefore);
-  const isRun = command.words[0] === "run";
-  const messages = isRun
-    ? [`${sent.length} more messages until all is quiet`]
-    : sent.map((message) => tellMessage(message));
-  return [...said, ...changes, ...messages];
-}
-
-function attempt(command: Command, stage: Stage): readonly string[] {
-  try {
-    return runCommand(stage, command.words);
-  } catch (error) {
-    throw new CommandError(command, error instanceof Error ? error.message : String(error));
-  }
+  const messages =
+    name === "run" ? [`${sent.length} more messages until all is quiet`] : sent.map(tellMessage);
+  return [...stage.said, ...changes, ...messages];
 }
