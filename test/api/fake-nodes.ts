@@ -1,5 +1,4 @@
 import { decide } from "../../src/log/decide.ts";
-import { encodeLogEntry } from "../../src/log/entry-codec.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import type { Command } from "../../src/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
@@ -13,8 +12,7 @@ import {
 } from "../../src/raft/configuration.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import type { MembersChange } from "../../src/raft/membership.ts";
-import { createEntry } from "../../src/raft/messages.ts";
-import { type Index, toIndex } from "../../src/raft/types.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import type { AskOptions, Nodes } from "../../src/routing/world.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import type { Storage } from "../../src/storage/contract.ts";
@@ -33,7 +31,7 @@ import type {
 import type { Status } from "../../src/transport/status.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { FakeSocket } from "../sessions/fake-socket.ts";
-import { lastIndex as lastIndexOf, persist } from "../storage/fixture.ts";
+import { command as entryOf, lastIndex as lastIndexOf, persist } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
 import { FakeMembership, membersOfPlaced, type Placed, peersOf } from "./fake-membership.ts";
 
@@ -195,7 +193,7 @@ export class FakeNodes implements Nodes {
     const storage = this.#log(cluster);
     const index = toIndex(lastIndexOf(storage) - 1);
     const snapshot = { mark: { index, term: 1, readableIndex: toIndex(0) }, rows: [] };
-    storage.write({ hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] });
+    storage.write(persist({ snapshot }));
     storage.removeDead(Number.POSITIVE_INFINITY);
   }
 
@@ -290,7 +288,7 @@ export class FakeNodes implements Nodes {
     const decision = decide(command, storage.view(last), this.clock);
     if (decision.kind !== "propose") return decision.outcome;
     const index = toIndex(last + 1);
-    write(storage, index, encodeLogEntry(decision.entry));
+    storage.write(persist({ append: [entryOf(index, decision.entry)] }));
     return decision.outcome(index, 1);
   }
 
@@ -303,11 +301,6 @@ export class FakeNodes implements Nodes {
     }
     return storage;
   }
-}
-
-function write(storage: Storage, index: Index, data: Uint8Array): void {
-  const entry = createEntry(index, 1, "command", data);
-  storage.write({ hardState: null, sleep: null, truncateFrom: null, snapshot: null, append: [entry] });
 }
 
 function failure(reason: FailureReason, leader: number | null): Failure {
