@@ -2,7 +2,6 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { Node } from "../../src/node/node.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
@@ -19,7 +18,7 @@ import {
   run,
 } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
-import { FakeHost } from "./fake-host.ts";
+import { answersOf, FakeHost } from "./fake-host.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
 
 const options = { ...leaderOptions, tailEntries: 3, deadRowsMax: 2 };
@@ -32,11 +31,8 @@ const append: Request = { kind: "command", command: appendTo("a") };
 
 function started(id: number, size: number): { host: FakeHost; node: Node } {
   const host = new FakeHost();
-  const node = new Node(host, options);
   const regions = Array.from({ length: size }, () => "weur");
-  node.prepare(bootstrapIdentity("main", id, regions));
-  node.start();
-  return { host, node };
+  return { host, node: host.bootstrap(id, regions, options) };
 }
 
 describe("a node compacts its log", () => {
@@ -69,9 +65,7 @@ describe("a node compacts its log", () => {
 
 it("a node compacts its log by its bytes too, where its entries are large", () => {
   const host = new FakeHost();
-  const node = new Node(host, { ...leaderOptions, tailBytes: 1_000 });
-  node.prepare(bootstrapIdentity("main", 1, ["weur"]));
-  node.start();
+  const node = host.bootstrap(1, ["weur"], { ...leaderOptions, tailBytes: 1_000 });
   host.pass(1_000);
   node.alarm();
   host.flush();
@@ -130,11 +124,9 @@ function segment(prevIndex: number, lastIndex: number, entries: readonly Entry[]
 
 /** A local read of what a node says of "a". */
 function describeAt(node: Node): Answer[] {
-  const answers: Answer[] = [];
   const query = { kind: "describe", name: "a" } as const;
   const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-  node.request(request, 5_000, true, (answer) => answers.push(answer));
-  return answers;
+  return answersOf(node, request);
 }
 
 const hear = (node: Node, ...messages: readonly Message[]): void => {

@@ -1,4 +1,7 @@
 import type { Host, ObjectStore } from "../../src/node/host.ts";
+import { Node } from "../../src/node/node.ts";
+import type { NodeOptions } from "../../src/node/options.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import type { Ballast } from "../../src/storage/database.ts";
@@ -67,6 +70,14 @@ export class FakeHost implements Host {
     };
   }
 
+  /** Starts node `id` of the new cluster "main" on this host. */
+  bootstrap(id: NodeId, regions: readonly string[], options: NodeOptions): Node {
+    const node = new Node(this, options);
+    node.prepare(bootstrapIdentity("main", id, regions));
+    node.start();
+    return node;
+  }
+
   /** Timers that have not run. */
   get pending(): number {
     return this.#timers.length;
@@ -99,4 +110,11 @@ export class FakeHost implements Host {
     this.#timers = this.#timers.filter(({ at }) => at > this.#now);
     for (const { run } of due) run();
   }
+}
+
+/** Asks a node. Its answers come into the list. */
+export function answersOf(node: Node, request: Request, timeoutMs = 5_000, mayHandOn = true): Answer[] {
+  const answers: Answer[] = [];
+  node.request(request, timeoutMs, mayHandOn, (answer) => answers.push(answer));
+  return answers;
 }

@@ -1,16 +1,15 @@
 import { expect } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import type { ObjectStore } from "../../src/node/host.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import type { NodeOptions } from "../../src/node/options.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Ballast } from "../../src/storage/database.ts";
 import type { Answer, PageQuery, QueryRequest, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
-import { FakeHost } from "./fake-host.ts";
+import { answersOf, FakeHost } from "./fake-host.ts";
 
 const plainOptions: NodeOptions = {
   electionTimeoutMs: 1_000,
@@ -66,10 +65,8 @@ export class Leader {
   ) {
     this.host.ballast = ballast;
     this.host.archive = archive;
-    this.node = new Node(this.host, options);
     const regions = ["weur", "enam", "apac"].slice(0, voters.length);
-    this.node.prepare(bootstrapIdentity("main", 1, regions));
-    this.node.start();
+    this.node = this.host.bootstrap(1, regions, options);
     this.lead(1);
   }
 
@@ -94,10 +91,8 @@ export class Leader {
     this.node.receive([message], () => {});
   }
 
-  ask(request: Request, timeoutMs = 5_000): Answer[] {
-    const answers: Answer[] = [];
-    this.node.request(request, timeoutMs, true, (answer) => answers.push(answer));
-    return answers;
+  ask(request: Request, timeoutMs?: number): Answer[] {
+    return answersOf(this.node, request, timeoutMs);
   }
 
   /** As `ask`, but returns what gives the request up. */

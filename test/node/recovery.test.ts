@@ -3,7 +3,7 @@ import { Node } from "../../src/node/node.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { FakeHost } from "./fake-host.ts";
+import { answersOf, FakeHost } from "./fake-host.ts";
 import { append, create, Leader, options } from "./leader.ts";
 
 vi.spyOn(console, "error").mockImplementation(() => undefined);
@@ -12,18 +12,12 @@ const regions = ["weur", "enam", "apac"];
 /** Node 3 of three, which has heard no leader for long enough to know that there is none. */
 function bereft(): { readonly host: FakeHost; readonly node: Node } {
   const host = new FakeHost();
-  const node = new Node(host, options);
-  node.prepare(bootstrapIdentity("main", 3, regions));
-  node.start();
+  const node = host.bootstrap(3, regions, options);
   host.pass(options.electionTimeoutMs);
   return { host, node };
 }
 
-function ask(node: Node, request: Request): readonly Answer[] {
-  const answers: Answer[] = [];
-  node.request(request, 5_000, false, (answer) => answers.push(answer));
-  return answers;
-}
+const ask = (node: Node, request: Request): readonly Answer[] => answersOf(node, request, 5_000, false);
 
 describe("a node that is told that all others are lost", () => {
   it("answers once that is on its disk, and serves", () => {

@@ -1,8 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { type LogId, toSeq } from "../../src/log/types.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
 import { between } from "../raft/harness/messages.ts";
@@ -30,9 +29,7 @@ class Follower {
 
   constructor(host = new FakeHost()) {
     this.host = host;
-    this.node = new Node(host, options);
-    this.node.prepare(bootstrapIdentity("main", 2, ["weur", "weur", "weur"]));
-    this.node.start();
+    this.node = host.bootstrap(2, ["weur", "weur", "weur"], options);
     this.tails = new FanOut(() => this.node.replica, host, tailOptions);
   }
 

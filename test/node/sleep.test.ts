@@ -1,11 +1,10 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { Node } from "../../src/node/node.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
+import type { Request } from "../../src/transport/protocol.ts";
 import { command, madeLog, noop } from "../storage/fixture.ts";
-import { FakeHost } from "./fake-host.ts";
+import { answersOf as ask, FakeHost } from "./fake-host.ts";
 import { options as leaderOptions } from "./leader.ts";
 import { once, Trio } from "./trio.ts";
 
@@ -14,9 +13,7 @@ const options = { ...leaderOptions, sleepAfterMs: 2_000 };
 /** Node 2 of three, asleep, in an object that was just started; node 1 leads, and a log is there. */
 function sleeper(): { readonly host: FakeHost; readonly node: Node } {
   const host = new FakeHost();
-  const node = new Node(host, options);
-  node.prepare(bootstrapIdentity("main", 2, ["weur", "wnam", "enam"]));
-  node.start();
+  const node = host.bootstrap(2, ["weur", "wnam", "enam"], options);
   const entries = [noop(1), command(2, madeLog("a", 0, 1))];
   const configured = { configurationIndex: toIndex(0), recoveryTerm: 0 };
   const message = { type: "AppendEntries", from: 1, to: 2, term: 1, round: 1, ...configured } as const;
@@ -31,12 +28,6 @@ function sleeper(): { readonly host: FakeHost; readonly node: Node } {
   );
   host.alarmAt = null;
   return { host, node: new Node(host, options) };
-}
-
-function ask(node: Node, request: Request): Answer[] {
-  const answers: Answer[] = [];
-  node.request(request, 5_000, true, (answer) => answers.push(answer));
-  return answers;
 }
 
 const describeLog = (consistency: "local" | "linearizable", minIndex = 0): Request => ({

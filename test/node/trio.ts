@@ -1,12 +1,11 @@
 import { Node } from "../../src/node/node.ts";
 import type { NodeOptions } from "../../src/node/options.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type NodeId, toIndex } from "../../src/raft/types.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import type { UnsyncedDatabase } from "../storage/unsynced-database.ts";
-import { FakeHost } from "./fake-host.ts";
+import { answersOf, FakeHost } from "./fake-host.ts";
 import { options as plainOptions } from "./leader.ts";
 
 /** Something on its way from one node to another. */
@@ -20,6 +19,8 @@ interface Call {
 
 /** A host whose messages travel when the test says so. */
 class Host extends FakeHost {
+  /** Null while the node is dead. */
+  node: Node | null = null;
   readonly #id: NodeId;
   readonly #leave: (call: Call) => void;
 
@@ -48,58 +49,48 @@ class Host extends FakeHost {
   }
 }
 
-/** One of three nodes; null while it is dead. */
-interface Place {
-  readonly host: Host;
-  node: Node | null;
-}
-
 /** Three whole nodes with disks that take no time, and the calls between them, which the test delivers or loses. */
 export class Trio {
-  readonly #places = new Map<NodeId, Place>();
+  readonly #hosts = [1, 2, 3].map((id) => new Host(id, (call) => this.#calls.push(call)));
   /** Calls and answers that have left a node, oldest first. */
   #calls: Call[] = [];
   readonly #options: NodeOptions;
 
   constructor(options: NodeOptions = plainOptions) {
     this.#options = options;
-    const regions = ["weur", "weur", "weur"];
-    for (const id of [1, 2, 3]) {
-      const host = new Host(id, (call) => this.#calls.push(call));
-      const node = new Node(host, options);
-      node.prepare(bootstrapIdentity("main", id, regions));
-      node.start();
-      this.#places.set(id, { host, node });
-    }
+    for (const [i, host] of this.#hosts.entries())
+      host.node = host.bootstrap(i + 1, ["weur", "weur", "weur"], options);
     this.settleDisks();
   }
 
   node(id: NodeId): Node {
-    const { node } = this.#place(id);
+    const { node } = this.host(id);
     if (node === null) throw new Error(`node ${id} is dead`);
     return node;
   }
 
-  host(id: NodeId): FakeHost {
-    return this.#place(id).host;
+  host(id: NodeId): Host {
+    const host = this.#hosts[id - 1];
+    if (host === undefined) throw new Error(`there is no node ${id}`);
+    return host;
   }
 
   /** The database of a node, dead or alive. */
   database(id: NodeId): UnsyncedDatabase {
-    return this.#place(id).host.database;
+    return this.host(id).database;
   }
 
   get leader(): NodeId | null {
-    const leads = (id: NodeId): boolean => this.#place(id).node?.status()?.role === "leader";
+    const leads = (id: NodeId): boolean => this.host(id).node?.status()?.role === "leader";
     return [3, 2, 1].find(leads) ?? null;
   }
 
   /** Delivers the calls for which `passes` holds, and what follows from them; all others are lost. A call to a dead node fails. */
   run(passes: (call: Call) => boolean = () => true): void {
     for (let call = this.#calls.shift(); call !== undefined; call = this.#calls.shift()) {
-      const target = this.#place(call.to).node;
+      const target = this.host(call.to).node;
       if (target !== null && passes(call)) call.arrive(target);
-      if (target === null) this.#place(call.from).node?.unreachable(call.to);
+      if (target === null) this.host(call.from).node?.unreachable(call.to);
       this.settleDisks();
     }
   }
@@ -120,26 +111,23 @@ export class Trio {
 
   /** Time passes; alarms don't ring. */
   pass(ms: number): void {
-    for (const { host } of this.#places.values()) host.pass(ms);
+    for (const host of this.#hosts) host.pass(ms);
   }
 
   /** Its memory is lost, and what it had sent and was not delivered. */
   kill(id: NodeId): void {
-    const place = this.#place(id);
-    place.node = null;
-    place.host.forget();
+    this.host(id).node = null;
+    this.host(id).forget();
     this.#calls = this.#calls.filter(({ from }) => from !== id);
   }
 
   restart(id: NodeId): void {
-    const place = this.#place(id);
-    place.node = new Node(place.host, this.#options);
+    this.host(id).node = new Node(this.host(id), this.#options);
   }
 
   /** Asks one node; its answers come into the list. */
   ask(id: NodeId, request: Request): Answer[] {
-    const answers: Answer[] = [];
-    this.node(id).request(request, 60_000, true, (answer) => answers.push(answer));
+    const answers = answersOf(this.node(id), request, 60_000);
     this.settleDisks();
     return answers;
   }
@@ -155,23 +143,17 @@ export class Trio {
   }
 
   settleDisks(): void {
-    for (const { host, node } of this.#places.values()) {
+    for (const host of this.#hosts) {
       host.database.markDurable(host.database.written);
-      if (node !== null) host.flush();
+      if (host.node !== null) host.flush();
       host.database.markDurable(host.database.written);
     }
   }
 
   #ring(id: NodeId): void {
-    this.#place(id).host.alarmAt = null;
+    this.host(id).alarmAt = null;
     this.node(id).alarm();
     this.settleDisks();
-  }
-
-  #place(id: NodeId): Place {
-    const place = this.#places.get(id);
-    if (place === undefined) throw new Error(`there is no node ${id}`);
-    return place;
   }
 }
 
