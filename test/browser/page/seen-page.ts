@@ -1,4 +1,4 @@
-import axe, { type AxeResults } from "axe-core";
+import axe, { type Result } from "axe-core";
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
 import type { Chromium, OpenPage } from "../chromium.ts";
@@ -20,10 +20,12 @@ export async function openView(browser: Chromium, cluster: string, view: string)
 /** What holds of each view at any time: axe has no findings `within` it, in light and dark, and the console has no errors. */
 export async function expectSound({ page, errors }: OpenPage, within = "html"): Promise<void> {
   // Not as a script of the page, which its policy forbids.
-  await page.evaluate(axe.source);
+  if (await page.evaluate("globalThis.axe === undefined")) await page.evaluate(axe.source);
+  // To describe each element that passes, and to send that here, would take longer than the checks.
+  const check = `axe.run("${within}", { resultTypes: ["violations"] }).then(({ violations }) => violations)`;
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme });
-    const { violations } = (await page.evaluate(`axe.run("${within}")`)) as AxeResults;
+    const violations = await page.evaluate<Result[]>(check);
     const findings = violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html)]);
     expect(findings, colorScheme).toEqual([]);
   }
