@@ -1,4 +1,7 @@
-import { readFile } from "node:fs/promises";
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { readFile, rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Conditions } from "../strict/rules.ts";
 
@@ -27,7 +30,21 @@ export async function strictModules(classes: readonly string[], conditions: Cond
 /** A module of `src/` with all that it imports. The build of the installed package has bundled it already. */
 function ownScript(name: string): Promise<string> {
   const fileOf = (ending: string) => fileURLToPath(new URL(`../${name}${ending}`, import.meta.url));
-  return import.meta.url.endsWith(".ts") ? bundle(fileOf(".ts")) : readFile(fileOf(".bundle.js"), "utf8");
+  return import.meta.url.endsWith(".ts") ? bundleOnce(fileOf(".ts")) : readFile(fileOf(".bundle.js"), "utf8");
+}
+
+/** The tests start many clusters from the same sources. They name a folder in `KEPT_BUNDLES`, which all their processes share. */
+async function bundleOnce(entryPoint: string): Promise<string> {
+  const folder = process.env.KEPT_BUNDLES;
+  if (folder === undefined) return bundle(entryPoint);
+  const kept = join(folder, encodeURIComponent(entryPoint));
+  if (!existsSync(kept)) {
+    // Another process must never read half of it.
+    const draft = join(folder, randomUUID());
+    await writeFile(draft, await bundle(entryPoint));
+    await rename(draft, kept);
+  }
+  return readFile(kept, "utf8");
 }
 
 async function bundle(entryPoint: string): Promise<string> {
