@@ -1,7 +1,9 @@
+import { globSync } from "node:fs";
 import { join } from "node:path";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
 import { buildPage } from "./scripts/build-page.ts";
+import { LongFirst } from "./test/suite/order.ts";
 
 // The Worker imports it.
 buildPage();
@@ -18,27 +20,58 @@ const patience = { testTimeout: hangsMs, hookTimeout: hangsMs, expect: { poll: {
 /** More than a small machine has processors: most of the long tests wait for a cluster. */
 const maxWorkers = 4;
 
+/** The tests without a cluster. To load and to warm up the code takes longer than most of them, so they share processes. */
+const core = [
+  "test/{api,backup,explore,http,log,node,page,raft,routing,sessions,site}/**/*.test.ts",
+  "test/{storage,streams,transcripts,transport,wording}/**/*.test.ts",
+  "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
+];
+
+/** Those of them that need a process of their own. */
+const loners = [
+  // They replace a module.
+  "test/node/upgrade.test.ts",
+  "test/raft/format.test.ts",
+  // They look at what a module remembers.
+  "test/http/provider-tokens.test.ts",
+  "test/routing/account-limit.test.ts",
+  "test/streams/subscriptions/verify-webhook.test.ts",
+  // It measures processor time.
+  "test/api/costs.test.ts",
+];
+
+const fatalInvariants = "test/simulation/fatal-invariants.ts";
+
 /**
- * `core` runs in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real
+ * `core` and `alone` run in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real
  * Durable Objects; `conformance` is the public suite of the Durable Streams protocol, against a local cluster.
  */
 export default defineConfig({
   test: {
     maxWorkers,
+    globalSetup: "test/suite/scratch.ts",
+    sequence: { sequencer: LongFirst },
     projects: [
       {
         test: {
           name: "core",
-          include: ["test/**/*.test.ts"],
-          setupFiles: "test/simulation/fatal-invariants.ts",
-          exclude: [
-            "test/workerd/**",
-            "test/conformance/**",
-            "test/browser/**",
-            "test/package/**",
-            "test/examples/**",
-            "test/docs/**",
-          ],
+          include: core,
+          exclude: loners,
+          setupFiles: [fatalInvariants, "test/suite/tidy.ts"],
+          isolate: false,
+          // Node runs the sources as they are.
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+          ...patience,
+        },
+      },
+      {
+        test: {
+          name: "alone",
+          include: globSync("test/**/*.test.ts", {
+            cwd: import.meta.dirname,
+            exclude: [...core, "test/{workerd,conformance,browser,package,examples,docs}/**"],
+          }).concat(loners),
+          setupFiles: fatalInvariants,
           ...patience,
         },
       },
