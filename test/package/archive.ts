@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { globSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -14,10 +14,19 @@ declare module "vitest" {
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-package-"));
 
+const cwd = fileURLToPath(new URL("../..", import.meta.url));
+
+/** Whether nothing that the build reads has changed since the last build. A folder changes if it loses a file. */
+function isBuilt(): boolean {
+  const changedAt = (path: string) => statSync(join(cwd, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const sources = globSync(["*.json", "src/**", "scripts/build*.ts", "docs/guides/incidents.md"], { cwd });
+  // The build writes this file last.
+  return changedAt("dist/worker.bundle.js") > Math.max(...sources.map(changedAt));
+}
+
 /** Builds and packs the package once for all tests of this folder. */
 export function setup({ provide }: TestProject): void {
-  const cwd = fileURLToPath(new URL("../..", import.meta.url));
-  const options = ["pack", "--silent", "--pack-destination", directory];
+  const options = ["pack", "--silent", `--ignore-scripts=${isBuilt()}`, "--pack-destination", directory];
   const name = execFileSync("npm", options, { cwd, encoding: "utf8" });
   provide("archive", join(directory, name.trim()));
 }
