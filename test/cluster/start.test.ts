@@ -3,14 +3,11 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
 import { lockDataDirectory } from "../../src/local/data-lock.ts";
+import { type Ended, entry, Run } from "../cli/program.ts";
 import { holdUsualPort } from "./usual-port.ts";
 
-const CLI = fileURLToPath(new URL("../../src/cli/cli.ts", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "timberline-start-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -23,29 +20,21 @@ const env: NodeJS.ProcessEnv = {
 };
 
 /** In a process group of its own, with all that it starts to run the cluster. */
-const startAsGiven = (...options: string[]) => run(process.cwd(), "dev", ...options);
-
-function run(cwd: string, ...args: string[]) {
-  return spawn(process.execPath, [CLI, ...args], {
-    detached: true,
-    stdio: ["ignore", "pipe", "pipe"],
-    env,
-    cwd,
-  });
-}
+const run = (cwd: string, ...args: string[]): Run =>
+  new Run(spawn(process.execPath, [entry, ...args], { detached: true, env, cwd }));
 
 /** On a port that no other program can take meanwhile. */
-const start = (...options: string[]) => startAsGiven("--port", "0", ...options);
+const start = (...options: string[]) => run(process.cwd(), "dev", "--port", "0", ...options);
 
 /** What the first group of the pattern found in its output, or all of it. */
-async function untilSaid(child: ReturnType<typeof start>, pattern: RegExp): Promise<string> {
-  let output = "";
-  for await (const chunk of child.stdout.iterator({ destroyOnReturn: false })) {
-    output += chunk;
-    const found = pattern.exec(output);
-    if (found !== null) return found[1] ?? found[0];
-  }
-  throw new Error(`It ended before it said so: ${output}${await text(child.stderr)}`);
+async function untilSaid(server: Run, pattern: RegExp): Promise<string> {
+  const [all, first = all] = await server.until("stdout", pattern);
+  return first;
+}
+
+function terminate({ child, ended }: Run): Promise<Ended> {
+  child.kill("SIGTERM");
+  return ended;
 }
 
 /** Signal 0 has no effect, but shows whether the process exists. */
@@ -57,54 +46,45 @@ function hasProcesses({ pid = 0 }: ChildProcess): boolean {
   }
 }
 
-async function failure(...options: string[]): Promise<{ code: unknown; message: string; output: string }> {
-  const child = start(...options);
-  const [message, output, [code]] = await Promise.all([
-    text(child.stderr),
-    text(child.stdout),
-    once(child, "exit"),
-  ]);
-  return { code, message, output };
-}
+const failure = (...options: string[]): Promise<Ended> => start(...options).ended;
 
 describe("npm start", () => {
   test("serves, keeps its data to itself, and leaves no process behind when it is told to end", async () => {
     const data = join(directory, "data");
-    const child = start("--data", data);
-    const exit = once(child, "exit");
-    const url = await untilSaid(child, /^Ready at (\S+),/m);
+    const server = start("--data", data);
+    const url = await untilSaid(server, /^Ready at (\S+),/m);
     expect((await fetch(`${url}/readyz`)).status).toBe(200);
     expect(await failure("--data", data)).toMatchObject({
       code: 1,
-      message: expect.stringContaining("in use"),
+      stderr: expect.stringContaining("in use"),
     });
     const port = new URL(url).port;
     const refused = join(directory, "refused");
     expect(await failure("--port", port, "--data", refused)).toMatchObject({
       code: 1,
-      message: expect.stringContaining("in use"),
+      stderr: expect.stringContaining("in use"),
     });
     // It created no cluster there, so another may have another number of nodes.
     lockDataDirectory(refused, 5).unlock();
 
-    child.kill("SIGTERM");
-    expect(await exit).toEqual([0, null]);
-    await expect.poll(() => hasProcesses(child), { timeout: 5_000 }).toBe(false);
+    expect(await terminate(server)).toMatchObject({ code: 0 });
+    await expect.poll(() => hasProcesses(server.child)).toBe(false);
 
     const other = await failure("--data", data, "--nodes", "5");
-    expect(other).toMatchObject({ code: 1, message: expect.stringContaining("3 nodes, not 5") });
+    expect(other).toMatchObject({ code: 1, stderr: expect.stringContaining("3 nodes, not 5") });
   });
 
   test("prints how many nodes a new cluster has, and which process uses the data before it takes a port", async () => {
     const data = join(directory, "other");
-    const child = start("--data", data, "--nodes", "5");
-    const exit = once(child, "exit");
-    await untilSaid(child, /^Starting a new cluster of 5 nodes in /m);
+    const server = start("--data", data, "--nodes", "5");
+    await untilSaid(server, /^Starting a new cluster of 5 nodes in /m);
     const other = await failure("--data", data, "--nodes", "5");
-    expect(other).toMatchObject({ code: 1, message: expect.stringContaining(`(process ${child.pid})`) });
-    expect(other.output).toBe("");
-    child.kill("SIGTERM");
-    await exit;
+    expect(other).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`(process ${server.child.pid})`),
+    });
+    expect(other.stdout).toBe("");
+    await terminate(server);
   });
 
   test("remembers how many nodes a cluster has", () => {
@@ -116,34 +96,27 @@ describe("npm start", () => {
     expect(locked.nodes).toBe(5);
   });
 
-  // It takes two starts, and the second one waits.
-  test("waits while most nodes are lost, so that the cluster can be recovered", {
-    timeout: 120_000,
-  }, async () => {
+  test("waits while most nodes are lost, so that the cluster can be recovered", async () => {
     const data = join(directory, "lost");
     const first = start("--data", data);
-    const firstExit = once(first, "exit");
     await untilSaid(first, /^Ready at /m);
-    first.kill("SIGTERM");
-    await firstExit;
+    await terminate(first);
     const objects = join(data, "do", "timberline-TimberlineNode");
     const databases = readdirSync(objects).filter((name) => /^[0-9a-f]{64}\.sqlite$/.test(name));
     expect(databases).toHaveLength(3);
     for (const database of databases.slice(1))
       for (const ending of ["", "-wal", "-shm"]) rmSync(join(objects, database + ending), { force: true });
 
-    const child = start("--data", data);
-    const exit = once(child, "exit");
-    const url = await untilSaid(child, /^There is no leader yet\..* --url (\S+)` says why/m);
-    const append = run(directory, "append", "lost", CLI, "--url", url);
-    const said = once(createInterface(append.stderr), "line");
-    expect(await said).toEqual([expect.stringMatching(/^Only 1 of 3 nodes answers, .* Trying again\.$/)]);
-    append.kill("SIGKILL");
-    const recover = spawn(process.execPath, [CLI, "recover", "--url", url, "--confirm", "main"]);
+    const server = start("--data", data);
+    const url = await untilSaid(server, /^There is no leader yet\..* --url (\S+)` says why/m);
+    const append = run(directory, "append", "lost", entry, "--url", url);
+    const [, said] = await append.until("stderr", /^(.*)\n/);
+    expect(said).toMatch(/^Only 1 of 3 nodes answers, .* Trying again\.$/);
+    append.child.kill("SIGKILL");
+    const recover = spawn(process.execPath, [entry, "recover", "--url", url, "--confirm", "main"]);
     expect(await once(recover, "exit")).toEqual([0, null]);
-    await untilSaid(child, /^Ready at /m);
-    child.kill("SIGTERM");
-    await exit;
+    await untilSaid(server, /^Ready at /m);
+    await terminate(server);
   });
 
   test("takes another port if the usual one is in use, where commands in its project find it", async () => {
@@ -151,24 +124,22 @@ describe("npm start", () => {
     mkdirSync(below, { recursive: true });
     writeFileSync(join(directory, "project", "package.json"), "{}");
     const other = await holdUsualPort();
-    const child = run(join(directory, "project"), "dev");
-    const exit = once(child, "exit");
-    const port = await untilSaid(child, /^Port 8787 is in use; taking (\d+)$/m);
-    expect(await untilSaid(child, /^Ready at (\S+),/m)).toBe(`http://127.0.0.1:${port}`);
-    expect(await text(run(below, "logs", "create", "here").stdout)).toMatch(/^Created/);
+    const server = run(join(directory, "project"), "dev");
+    const port = await untilSaid(server, /^Port 8787 is in use; taking (\d+)$/m);
+    expect(await untilSaid(server, /^Ready at (\S+),/m)).toBe(`http://127.0.0.1:${port}`);
+    expect((await run(below, "logs", "create", "here").ended).stdout).toMatch(/^Created/);
     expect((await fetch(`http://127.0.0.1:${port}/v1/logs/here`)).status).toBe(200);
-    child.kill("SIGTERM");
-    await exit;
+    await terminate(server);
     other.close();
     // Another cluster may have the usual port.
-    expect(await text(run(below, "logs", "ls").stderr)).toMatch(/^The cluster in .* does not run\./);
+    expect((await run(below, "logs", "ls").ended).stderr).toMatch(/^The cluster in .* does not run\./);
   });
 
   test("refuses a file as its data directory, and one that lies below a file", async () => {
-    for (const data of [CLI, join(CLI, "below")]) {
+    for (const data of [entry, join(entry, "below")]) {
       const refused = {
         code: 1,
-        message: expect.stringMatching(/^\/.*cli\.ts.* can't be a data directory: a file/),
+        stderr: expect.stringMatching(/^\/.*cli\.ts.* can't be a data directory: a file/),
       };
       expect(await failure("--data", data)).toMatchObject(refused);
     }
@@ -179,12 +150,12 @@ describe("npm start", () => {
     ["CORS_ORIGINS=http://x/", "Write http://x"],
   ])("names what is wrong with --var %s", async (variable, message) => {
     const wrong = await failure("--data", join(directory, "wrong"), "--var", variable);
-    expect(wrong).toMatchObject({ code: 1, message: expect.stringContaining(message) });
+    expect(wrong).toMatchObject({ code: 1, stderr: expect.stringContaining(message) });
   });
 
   test("--auth asks for the token that it made, says it once and keeps it for its owner", async () => {
     const data = join(directory, "auth");
-    const child = start(
+    const server = start(
       "--data",
       data,
       "--auth",
@@ -193,50 +164,44 @@ describe("npm start", () => {
       "--var",
       "JWT_SECRET",
     );
-    const exit = once(child, "exit");
-    const token = await untilSaid(child, /^The admin token, kept in \S+: (\S+)$/m);
-    const url = await untilSaid(child, /^Ready at (\S+),/m);
+    const token = await untilSaid(server, /^The admin token, kept in \S+: (\S+)$/m);
+    const url = await untilSaid(server, /^Ready at (\S+),/m);
     const status = async (headers: Record<string, string>) =>
       (await fetch(`${url}/v1/logs`, { headers })).status;
     expect([await status({}), await status({ Authorization: `Bearer ${token}` })]).toEqual([401, 200]);
-    const signed = (await text(run(directory, "token", "create", "read").stdout)).trim();
+    const signed = (await run(directory, "token", "create", "read").ended).stdout.trim();
     expect(await status({ Authorization: `Bearer ${signed}` })).toBe(200);
     const answer = await fetch(`${url}/healthz`, { headers: { Origin: "https://app.example" } });
     expect(answer.headers.get("Access-Control-Allow-Origin")).toBe("https://app.example");
     const file = join(data, "admin-token");
     expect([readFileSync(file, "utf8"), statSync(file).mode & 0o777]).toEqual([`${token}\n`, 0o600]);
-    child.kill("SIGTERM");
-    await exit;
+    await terminate(server);
 
     const again = start("--data", data, "--auth");
-    const exitAgain = once(again, "exit");
     const output = await untilSaid(again, /^([\s\S]*Ready at \S+,)/m);
     expect(output).toContain(`The admin token is in ${file}`);
     expect(output).not.toContain(token);
     const second = /^Ready at (\S+),/m.exec(output)?.[1];
     const headers = { Authorization: `Bearer ${token}` };
     expect((await fetch(`${second}/v1/logs`, { headers })).status).toBe(200);
-    again.kill("SIGTERM");
-    await exitAgain;
+    await terminate(again);
   });
 
   test("says that it does not use an ADMIN_TOKEN of the environment", async () => {
     env.ADMIN_TOKEN = "t";
-    const { message } = await failure("--data", CLI);
+    const { stderr } = await failure("--data", entry);
     delete env.ADMIN_TOKEN;
-    expect(message).toMatch(/^ADMIN_TOKEN of the environment is not used\. Add --auth/);
+    expect(stderr).toMatch(/^ADMIN_TOKEN of the environment is not used\. Add --auth/);
   });
 
   test("--var TRACE=on prints what happens in consensus", async () => {
-    const child = start("--data", join(directory, "traced"), "--var", "TRACE=on");
-    const exit = once(child, "exit");
-    const line = await untilSaid(child, /(\{.*"kind":"role".*"to":"leader".*\})/);
+    const server = start("--data", join(directory, "traced"), "--var", "TRACE=on");
+    const line = await untilSaid(server, /(\{.*"kind":"role".*"to":"leader".*\})/);
     expect(JSON.parse(line)).toMatchObject({
       node: expect.stringMatching(/^main\/[123]$/),
       why: "votes-won",
     });
-    child.kill("SIGTERM");
-    await exit;
+    await terminate(server);
   });
 
   test.each([
@@ -251,7 +216,7 @@ describe("npm start", () => {
   ])("refuses %s", async (options) => {
     expect(await failure(...options.split(" "))).toMatchObject({
       code: 2,
-      message: expect.stringContaining("Add --help"),
+      stderr: expect.stringContaining("Add --help"),
     });
   });
 });
