@@ -11,8 +11,8 @@ import { readLines } from "../../src/client/reading.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 import { takeFileLock } from "../../src/local/data-lock.ts";
 import { pack } from "../../src/log/packed.ts";
+import { CuttingProxy } from "../client/cutting-proxy.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
-import { cuttingProxy } from "./cutting-proxy.ts";
 import { jsonBatches, namesAfter, plainBatches, times } from "./drawn-logs.ts";
 import { Program } from "./program.ts";
 
@@ -103,14 +103,14 @@ describe("a backup", () => {
         await second.append({ data: `${at}` });
       }
     })();
-    const proxy = await cuttingProxy(cluster.url, 1_300_000);
+    const proxy = new CuttingProxy(cluster.url, 1_300_000);
     try {
-      await run("backup", path("under-load"), "--url", proxy.url);
-      expect(proxy.cuts()).toBeGreaterThan(0);
+      await run("backup", path("under-load"), "--url", await proxy.start());
+      expect(proxy.cuts).toBeGreaterThan(0);
     } finally {
       isOver = true;
       await writing;
-      proxy.close();
+      proxy.stop();
     }
     await run("clusters", "create", "copy");
     await run("restore", path("under-load"), "--cluster", "copy");

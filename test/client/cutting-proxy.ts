@@ -2,16 +2,18 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 /**
- * Passes connections on to a server, and cuts each one when it has brought a number of bytes. That is another number each
- * time, so the cuts are anywhere in a message.
+ * Passes connections on to a server, and cuts each one when it has brought a number of bytes. By default that is another
+ * number each time, so the cuts are anywhere in a message.
  */
 export class CuttingProxy {
   readonly #server = createServer((client) => this.#pass(client));
   readonly #target: URL;
+  readonly #bytesMax: number | undefined;
   #connections = 0;
   cuts = 0;
 
-  constructor(target: string) {
+  constructor(target: string, bytesMax?: number) {
+    this.#bytesMax = bytesMax;
     this.#target = new URL(target);
   }
 
@@ -28,7 +30,7 @@ export class CuttingProxy {
   #pass(client: Socket): void {
     const server = connect(Number(this.#target.port), this.#target.hostname);
     this.#connections += 1;
-    let left = 300 + ((this.#connections * 37_907) % 131_072);
+    let left = this.#bytesMax ?? 300 + ((this.#connections * 37_907) % 131_072);
     const end = (): void => {
       client.destroy();
       server.destroy();

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
 import { sign } from "hono/jwt";
 import { describe, expect, it, vi } from "vitest";
 import type { TokenSource } from "../../src/client/options.ts";
@@ -8,9 +9,9 @@ import { useCluster } from "../cluster/local-cluster.ts";
 import { CuttingProxy } from "./cutting-proxy.ts";
 import { tailsEnd, tailWhileLeadersCrash } from "./scenarios/tails.ts";
 
-describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) => {
-  const cluster = useCluster();
+const cluster = useCluster();
 
+describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) => {
   it("sees each record once and in order while leaders crash", () =>
     tailWhileLeadersCrash({ via })({ url: cluster.url }));
 
@@ -37,24 +38,24 @@ describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) =>
 });
 
 describe("a tail whose tokens expire", () => {
-  const cluster = useCluster(securedFor());
+  const secured = useCluster(securedFor());
 
   it.concurrent.each(["websocket", "events"] as const)("goes on with new ones, by %s", async (via) => {
     /** When each token was given, ms. */
     const givenAt: number[] = [];
     const shortLived = (): Promise<string> => {
       givenAt.push(Date.now());
-      const exp = Math.floor(Date.now() / 1_000) + 2;
+      const exp = Math.floor(Date.now() / 1_000) + 4;
       return sign({ actions: ["read"], prefix: via, exp }, JWT_SECRET, "HS256");
     };
     const writer = await sign({ actions: ["append", "admin"], prefix: via }, JWT_SECRET, "HS256");
-    const logFor = (token: TokenSource) => new Timberline({ url: cluster.url, token }).log(via);
+    const logFor = (token: TokenSource) => new Timberline({ url: secured.url, token }).log(via);
     const writing = logFor(writer);
     await writing.create();
     const seen = Array.fromAsync(logFor(shortLived).tail({ from: 0, via }));
     let count = 0;
-    const isRenewed = (): boolean => (givenAt.at(-1) ?? 0) - (givenAt[0] ?? 0) > 2_000;
-    for (; !isRenewed(); count++) await writing.append({ json: count });
+    const isRenewed = (): boolean => (givenAt.at(-1) ?? 0) - (givenAt[0] ?? 0) > 4_000;
+    for (; !isRenewed(); count++) await Promise.all([writing.append({ json: count }), setTimeout(20)]);
     await writing.close();
     expect((await seen).map(({ json }) => json)).toEqual(Array.from({ length: count }, (_, i) => i));
   });
