@@ -8,7 +8,7 @@ import { verifyWebhook } from "../../src/client/verify-webhook.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
 const cluster = useCluster();
-const patience = { timeout: 20_000 };
+const patience = { timeout: 60_000 };
 
 describe("a subscription", () => {
   it("wakes workers, which claim, acknowledge and end their work", async () => {

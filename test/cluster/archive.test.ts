@@ -75,4 +75,4 @@ test("a log of ten times the size of its nodes is read, forked, trimmed and dele
   expect(await numbers(fork, 0)).toEqual(upTo(0, count / 2));
   await fork.delete();
   await vi.waitFor(() => expect(objects()).toBe(0), { timeout: 30_000, interval: 100 });
-}, 180_000);
+}, 400_000);

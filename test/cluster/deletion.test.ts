@@ -56,7 +56,8 @@ test("in the end nothing is left of it: no row, no alarm, and no volume", async 
   );
   expect(await send(url, "DELETE", "/v1/clusters/eu?confirm=eu")).toMatchObject({ status: 200 });
   await vi.waitFor(() => expect(clustersIn(directory)).toEqual(["main", "main", "main"]), 30_000);
-  expect(readdirSync(volumes)).toEqual([]);
+  // The local bucket removes its files after it has answered.
+  await expect.poll(() => readdirSync(volumes)).toEqual([]);
   expect(await send(url, "PUT", "/v1/clusters/eu")).toMatchObject({ status: 410 });
   expect(await send(url, "GET", "/v1/clusters")).toMatchObject({ body: { clusters: [{ name: "main" }] } });
 });

@@ -68,7 +68,7 @@ export class LocalCluster {
 /** Starts a cluster before the tests of this file, and stops it after them. */
 export function useCluster(options: Options = {}): LocalCluster {
   const cluster = new LocalCluster(options);
-  beforeAll(() => cluster.start(), 30_000);
+  beforeAll(() => cluster.start());
   afterAll(async () => {
     await cluster.stop();
     cluster.remove();

@@ -74,7 +74,7 @@ describe("members", () => {
     written = Array.from({ length: count }, (_, i) => `record ${i}`);
     expect(count).toBeGreaterThan(0);
     expect(await texts("growing")).toEqual(written);
-  }, 120_000);
+  });
 
   test("are found by a Worker that starts anew, and knows only those of the bootstrap", async () => {
     await cluster.stop();
@@ -84,5 +84,5 @@ describe("members", () => {
     expect(seq).toBe(written.length);
     const { members } = await status();
     expect(members).toMatchObject([4, 5, 6].map((id) => ({ id, part: "voter", state: "started" })));
-  }, 60_000);
+  });
 });

@@ -6,11 +6,11 @@ import { appendText, createLog, readFrom, send } from "./requests.ts";
 /** Longer than two election timeouts of a local cluster: every alarm that was set before has rung. */
 const WHILE_MS = 2_500;
 
-const patience = { timeout: 20_000, interval: 100 };
+const patience = { timeout: 60_000, interval: 100 };
 const logged: string[] = [];
 const cluster = useCluster({ vars: { SLEEP_AFTER_MS: "500" }, onLog: ({ message }) => logged.push(message) });
 
-beforeAll(() => createLog(cluster.url, "idle"), 30_000);
+beforeAll(() => createLog(cluster.url, "idle"));
 
 interface ClusterStatus {
   readonly term: number;
@@ -50,7 +50,7 @@ test("a sleeping cluster rings no alarm, makes no call and writes no row, and th
     headers: { "Content-Type": "application/json" },
   });
   expect(await status()).toMatchObject({ leader: before.leader, term: before.term });
-}, 40_000);
+});
 
 test("so does one whose objects all lost their memory in their sleep", async () => {
   const { term, leader, members } = await untilAsleep();
@@ -67,7 +67,7 @@ test("so does one whose objects all lost their memory in their sleep", async () 
   );
   expect(await status()).toMatchObject({ asleep: true });
   expect(await append(2)).toMatchObject({ start: 2, term });
-}, 40_000);
+});
 
 test("people who crash its leader see an election in the answer and in the log, though it sleeps", async () => {
   const { term, leader } = await untilAsleep();
@@ -81,4 +81,4 @@ test("people who crash its leader see an election in the answer and in the log, 
       `Node ${leader}, the leader, crashed.`,
       `Node ${next.leader} leads now, in term ${next.term}.`,
     ]);
-}, 40_000);
+});

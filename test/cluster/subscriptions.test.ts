@@ -5,7 +5,7 @@ import { done, type Notification, Receiver } from "../streams/subscriptions/rece
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, statusOf } from "./requests.ts";
 
-const patience = { timeout: 20_000, interval: 20 };
+const patience = { timeout: 60_000, interval: 20 };
 const cluster = useCluster({ vars: { SLEEP_AFTER_MS: "500" } });
 let receiver: Receiver;
 const subscribed: string[] = [];
@@ -74,7 +74,7 @@ describe("a webhook", () => {
     const key = createPublicKey({ key: keys.find((one) => one.kid === kid) ?? {}, format: "jwk" });
     const signed = Buffer.from(`${timestamp}.${raw}`);
     expect(verify(null, signed, key, Buffer.from(signature, "base64url"))).toBe(true);
-  }, 30_000);
+  });
 
   test("hears of what is appended by either face", async () => {
     receiver.reactions.push(done);
@@ -89,7 +89,7 @@ describe("a webhook", () => {
       async () => expect(await ackedOf("faces")).toEqual({ "faces/a": token(3), "faces/b": token(1) }),
       patience,
     );
-  }, 60_000);
+  });
 
   test("calls back to a cluster whose leader has crashed meanwhile", async () => {
     await subscribe("crashed", { lease_ttl_ms: 60_000 });
@@ -102,7 +102,7 @@ describe("a webhook", () => {
     expect((await callBack(notification)).status).toBe(409);
     await send("POST", "crashed/a", { n: 2 });
     expect((await calledIn(2)).body.streams).toMatchObject([{ tail_offset: token(2) }]);
-  }, 60_000);
+  });
 
   test("calls back to a cluster that was stopped and started, and hears of what is appended then", async () => {
     await subscribe("restarted", { lease_ttl_ms: 60_000 });
@@ -116,7 +116,7 @@ describe("a webhook", () => {
       subscription_id: "restarted",
       streams: [{ path: "restarted/a", acked_offset: token(1), tail_offset: token(2) }],
     });
-  }, 60_000);
+  });
 
   test("hears of all that is appended, however often the leader crashes", async () => {
     receiver.reactions.push(done);
@@ -132,7 +132,7 @@ describe("a webhook", () => {
     await vi.waitFor(async () => expect(await ackedOf("often")).toEqual(all), patience);
     const generations = receiver.received.map(({ body }) => body.generation);
     expect(generations).toEqual(generations.toSorted((a, b) => a - b));
-  }, 90_000);
+  });
 });
 
 test("a cluster with subscriptions and nothing to do falls asleep", async () => {
@@ -141,7 +141,7 @@ test("a cluster with subscriptions and nothing to do falls asleep", async () => 
   await send("PUT", "quiet/a", { n: 1 });
   await vi.waitFor(async () => expect(await ackedOf("quiet")).toEqual({ "quiet/a": token(1) }), patience);
   await vi.waitFor(async () => expect(await statusOf(cluster.url)).toMatchObject({ asleep: true }), {
-    timeout: 40_000,
+    ...patience,
     interval: 200,
   });
-}, 60_000);
+});

@@ -65,7 +65,7 @@ describe("a reader that follows a log", () => {
       await write("followed", seq);
     }
     for (const follower of followers) expect(await follower.ended(count)).toEqual(upTo(count));
-  }, 120_000);
+  });
 
   test("gets no more than its credit, and the rest in pages when it gives more", async () => {
     await createLog(cluster.url, "slow");
@@ -84,7 +84,7 @@ describe("a reader that follows a log", () => {
     }
     expect(tail.of("records").at(-1)).toMatchObject({ next: count, log_tail: count });
     for (const socket of [tail, quick]) socket.close();
-  }, 60_000);
+  });
 
   test("tells JSON as the text that came in by a session, over sockets and event streams", async () => {
     const made = {
@@ -135,7 +135,7 @@ describe("a reader that follows a log", () => {
     const headers = { Accept: "text/event-stream", "Last-Event-ID": "1" };
     const again = await fetch(new URL("/v1/logs/closing/records", cluster.url), { headers });
     expect(again.status).toBe(204);
-  }, 60_000);
+  });
 });
 
 describe("a session", () => {
@@ -153,7 +153,7 @@ describe("a session", () => {
     expect(appender.connections).toBeGreaterThan(1);
     const { records } = await readFrom(cluster.url, "pipelined", "limit=1000");
     expect(records.map(({ data }) => data)).toEqual(upTo(count));
-  }, 120_000);
+  });
 
   test("appends to many logs and follows many", async () => {
     const session = new Socket(cluster.url, "/v1/sessions");
@@ -173,7 +173,7 @@ describe("a session", () => {
     expect(session.of("appended").map(({ id }) => id)).toEqual(Array.from({ length: 30 }, (_, id) => id));
     for (const tail of logs.keys()) expect(await session.untilTexts(tail, 10)).toEqual(upTo(10));
     session.close();
-  }, 60_000);
+  });
 
   test("is ended by what is not of the protocol, and says so", async () => {
     const session = new Socket(cluster.url, "/v1/sessions");

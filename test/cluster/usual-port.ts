@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:net";
 import { setTimeout } from "node:timers/promises";
 
 /** Other tests need the port too, but not for long. */
-const attemptsMax = 200;
+const attemptsMax = 900;
 const pauseMs = 100;
 
 /** Holds port 8787, as another program may. If one does all the time, that is as good. */

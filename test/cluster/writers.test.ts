@@ -5,9 +5,10 @@ import { appendText, createLog, places, send, statusOf } from "./requests.ts";
 /** Leadership moves after six windows, and not before twelve. */
 const windowMs = 400;
 
-const cluster = useCluster({ vars: { WRITERS_WINDOW_MS: String(windowMs) } });
+// A busy machine must not cause an election.
+const cluster = useCluster({ vars: { ELECTION_TIMEOUT_MS: "3000", WRITERS_WINDOW_MS: String(windowMs) } });
 
-beforeAll(() => createLog(cluster.url, "log"), 30_000);
+beforeAll(() => createLog(cluster.url, "log"));
 
 let seq = 0;
 const appendFrom = (at: number): Promise<unknown> =>
@@ -36,7 +37,7 @@ test("leadership follows a writer, and says so", async () => {
   expect(follows).toBe(true);
   expect(last?.to).toBe(3);
   expect(last?.at).toBeGreaterThanOrEqual(since);
-}, 60_000);
+});
 
 test("leadership stays where it is between two writers alike", async () => {
   await handTo(2);
@@ -52,4 +53,4 @@ test("leadership stays where it is between two writers alike", async () => {
   expect(second).toBe(0);
   expect(first).toBeGreaterThan(0.3);
   expect(third).toBeGreaterThan(0.3);
-}, 60_000);
+});

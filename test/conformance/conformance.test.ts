@@ -19,7 +19,7 @@ beforeAll(async () => {
   cluster = await startCluster({ data: join(directory, "data"), nodes: 3, port: 0 });
   // The suite reads it when its tests run.
   options.baseUrl = cluster.url;
-}, 30_000);
+});
 
 afterAll(async () => {
   const usage = cluster && (await new Platform(cluster.url).usage().finally(cluster.stop));

@@ -10,7 +10,7 @@ import { Example } from "./example.ts";
 let timberline: LocalTimberline;
 beforeAll(async () => {
   timberline = await startTimberline();
-}, 30_000);
+});
 afterAll(() => timberline.stop());
 
 function start(program: string, ...parameters: readonly string[]): Example {

@@ -43,4 +43,4 @@ it("after any requests to the two APIs, both show the same as a simple model of 
     }),
     { numRuns: 60 },
   );
-}, 120_000);
+});

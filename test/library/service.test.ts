@@ -33,7 +33,7 @@ async function start(): Promise<Miniflare> {
 let miniflare: Miniflare;
 beforeAll(async () => {
   miniflare = await start();
-}, 30_000);
+});
 afterAll(() => miniflare.dispose());
 
 async function call(act: string, log: string): Promise<unknown> {

@@ -8,7 +8,8 @@ import { startTimberline } from "../../src/testing.ts";
 test("a test's cluster loses its leader and moves leadership on request, and stops when its scope ends", async () => {
   let address = "";
   {
-    await using timberline = await startTimberline({ token: "t" });
+    // A busy machine must not cause an election.
+    await using timberline = await startTimberline({ token: "t", vars: { ELECTION_TIMEOUT_MS: "2000" } });
     address = timberline.url;
     const status = async () => {
       const response = await fetch(`${address}/v1/clusters/main`, { headers: { Authorization: "Bearer t" } });

@@ -19,7 +19,7 @@ beforeAll(async () => {
   });
   text = await (await fetch(new URL("/metrics?consumers=watched&tenants=w", cluster.url))).text();
   for (const [, name = "", type = ""] of text.matchAll(/^# TYPE (\w+) (\w+)$/gm)) types.set(name, type);
-}, 60_000);
+});
 
 const contentOf = (path: string): string => readFileSync(path, "utf8");
 const namesIn = (content: string): Set<string> => new Set(content.match(/timberline_\w+/g));

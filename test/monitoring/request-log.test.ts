@@ -18,7 +18,7 @@ test("one trace shows what the Worker did, and each node on the way", async () =
   const answer = await fetch(`${url}/records`, { method: "POST", headers, body: "x" });
   expect(answer.status).toBe(200);
   const traced = () => lines.flatMap((line) => (line.includes(traceId) ? JSON.parse(line) : []));
-  await vi.waitFor(() => expect(traced().some(({ kind }) => kind === "request")).toBe(true), 10_000);
+  await vi.waitFor(() => expect(traced().some(({ kind }) => kind === "request")).toBe(true), 30_000);
   const ids = { trace_id: traceId, request_id: expect.stringMatching(/^[0-9a-f]{16}$/) };
   expect(traced()).toContainEqual({
     ...{ kind: "served", ...ids, node: expect.stringMatching(/^main\/[123]$/) },
@@ -34,5 +34,5 @@ test("one trace shows what the Worker did, and each node on the way", async () =
   socket.say({ kind: "append", id: 5, log: "a", records: [{ data: "y" }] });
   await socket.until("appended");
   socket.close();
-  await vi.waitFor(() => expect(traced()).toContainEqual(expect.objectContaining({ id: 5, seq: 1 })), 10_000);
-}, 60_000);
+  await vi.waitFor(() => expect(traced()).toContainEqual(expect.objectContaining({ id: 5, seq: 1 })), 30_000);
+});

@@ -114,7 +114,7 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
   `);
 });
 
-test.each(regressions)("seed $seed once found: $what", { timeout: 30_000 }, ({ seed, length }) => {
+test.each(regressions)("seed $seed once found: $what", ({ seed, length }) => {
   expect(simulate(seed, length).finding, replayCommand(seed, length)).toBeNull();
 });
 

@@ -38,4 +38,4 @@ it("what a Worker could not tell a node, of a deletion or of its end, it hears f
   expect((await send("POST", "/undelete", cutOff)).status).toBe(503);
   await vi.waitFor(async () => expect(await serves()).toBe(true), patience);
   expect((await send("GET", "/logs/a")).status).toBe(200);
-}, 90_000);
+});

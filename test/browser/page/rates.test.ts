@@ -20,7 +20,7 @@ beforeAll(async () => {
   await page.getByLabel("Token", { exact: true }).fill(token);
   await page.getByRole("button", { name: "Continue" }).click();
   await page.getByRole("heading", { name: "Rates" }).waitFor();
-}, 60_000);
+});
 
 /** The caption of a chart, such as "node 1 0". */
 const caption = (name: string) =>

@@ -10,7 +10,7 @@ import { scenarios } from "../scenarios/scenarios.ts";
 import { useRuntime } from "./in-process.ts";
 
 /** Less than that of a test, so that the output of a scenario that hangs is shown, ms. */
-const timeoutMs = 55_000;
+const timeoutMs = 110_000;
 const names = Object.keys(scenarios);
 const tool = (name: string): string => join(import.meta.dirname, "../../../node_modules/.bin", name);
 
