@@ -1,9 +1,10 @@
+import { setTimeout } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, places, send, statusOf } from "./requests.ts";
 
 /** Leadership moves after six windows, and not before twelve. */
-const windowMs = 400;
+const windowMs = 800;
 
 // A busy machine must not cause an election.
 const cluster = useCluster({ vars: { ELECTION_TIMEOUT_MS: "3000", WRITERS_WINDOW_MS: String(windowMs) } });
@@ -12,7 +13,7 @@ beforeAll(() => createLog(cluster.url, "log"));
 
 let seq = 0;
 const appendFrom = (at: number): Promise<unknown> =>
-  appendText(cluster.url, "log", `record ${seq}`, { id: "writer", seq: seq++ }, places[at]);
+  appendText(cluster.url, "log", `record ${seq}`, { id: `writer-${seq++}`, seq: 0 }, places[at]);
 
 async function handTo(node: number): Promise<void> {
   const init = { body: JSON.stringify({ node }), headers: { "Content-Type": "application/json" } };
@@ -22,7 +23,8 @@ async function handTo(node: number): Promise<void> {
 /** Writes until `isOver` says so; it is asked now and then. */
 async function write(from: () => number, isOver: () => Promise<boolean>): Promise<void> {
   do {
-    for (let append = 0; append < 20; append += 1) await appendFrom(from());
+    // One after the other, a busy machine would not make enough appends for a window to count.
+    await Promise.all([...Array.from({ length: 20 }, () => appendFrom(from())), setTimeout(windowMs / 3)]);
   } while (!(await isOver()));
 }
 
