@@ -1,6 +1,6 @@
 import { TENANTS_LOG } from "./limits.ts";
 import type { Consumer, Lease } from "./outcome.ts";
-import { pack, toList, toNatural, toNullable, toPosition, toText, unpack } from "./packed.ts";
+import { nullable, pack, toNatural, toPosition, toText, tuple, unpack } from "./packed.ts";
 import type { Document, LogView } from "./view.ts";
 
 /** The part of a consumer that its document holds. The consumer's version is the document's version. */
@@ -22,9 +22,12 @@ export const CONSUMER_PREFIX = "c:";
 
 export const consumerKey = (consumer: string): string => `${CONSUMER_PREFIX}${consumer}`;
 
-export function encodeConsumer({ position, lease }: StoredConsumer): Uint8Array {
-  return pack([position, lease && [lease.holder, lease.until, lease.ms]]);
-}
+const consumerCodec = tuple<StoredConsumer>({
+  position: toPosition,
+  lease: nullable(tuple({ holder: toText, until: toNatural, ms: toNatural })),
+});
+
+export const encodeConsumer = (consumer: StoredConsumer): Uint8Array => pack(consumerCodec.write(consumer));
 
 /** The consumer that a document holds. Throws `CodecError`. */
 export function consumerIn({ value, version }: Document): Consumer {
@@ -32,15 +35,7 @@ export function consumerIn({ value, version }: Document): Consumer {
 }
 
 /** Decodes what `encodeConsumer` gave. Throws `CodecError`. */
-export function decodeConsumer(value: Uint8Array): StoredConsumer {
-  const [position, lease] = unpack(value);
-  return { position: toPosition(position), lease: toNullable(lease, toLease) };
-}
-
-function toLease(value: unknown): Lease {
-  const [holder, until, ms] = toList(value);
-  return { holder: toText(holder), until: toNatural(until), ms: toNatural(ms) };
-}
+export const decodeConsumer = (value: Uint8Array): StoredConsumer => consumerCodec.read(unpack(value));
 
 /** What a tenant may use. Null: no such limit. */
 export interface Limits {
@@ -71,16 +66,19 @@ export interface Usage {
 /** The bytes that each log and each consumer counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
 
+const bound = nullable(toNatural);
+const limitsCodec = tuple<Limits>({
+  appendsPerSecond: bound,
+  bytes: bound,
+  logs: bound,
+  subscriptions: bound,
+});
+
 /** The document that stores limits. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
-export const encodeLimits = ({ appendsPerSecond, bytes, logs, subscriptions }: Limits): Uint8Array =>
-  pack([appendsPerSecond, bytes, logs, subscriptions]);
+export const encodeLimits = (limits: Limits): Uint8Array => pack(limitsCodec.write(limits));
 
 /** Decodes what `encodeLimits` gave. Throws `CodecError`. */
-export function decodeLimits(value: Uint8Array): Limits {
-  const fields = unpack(value);
-  const limit = (at: number): number | null => toNullable(fields[at], toNatural);
-  return { appendsPerSecond: limit(0), bytes: limit(1), logs: limit(2), subscriptions: limit(3) };
-}
+export const decodeLimits = (value: Uint8Array): Limits => limitsCodec.read(unpack(value));
 
 /** The stored quotas that apply to a tenant, the widest first: `acme/alice/` is also within the quota of `acme/`. */
 export function storedQuotas(tenant: string, view: LogView): readonly Quota[] {

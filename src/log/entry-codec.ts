@@ -3,19 +3,21 @@ import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
 import {
   CodecError,
+  listOf,
+  nullable,
   pack,
   toBoolean,
   toBytes,
   toList,
   toNatural,
-  toNullable,
   toPosition,
   toRaftIndex,
   toText,
+  tuple,
   unpack,
 } from "./packed.ts";
-import { decodeLogState, encodeLogState, fromProducer, toProducer } from "./state-codec.ts";
-import { type Batch, type LogEntry, type LogState, toSeq, type Volume, type VolumePart } from "./types.ts";
+import { decodeLogState, encodeLogState, producerCodec } from "./state-codec.ts";
+import type { Batch, LogEntry, Volume, VolumePart } from "./types.ts";
 
 /** The kind, in the first field of a packed entry. Stored, so a number is never reused for another kind. */
 const tags = {
@@ -31,31 +33,49 @@ const kinds = new Map<unknown, LogEntry["kind"]>(
   (Object.keys(tags) as LogEntry["kind"][]).map((kind) => [tags[kind], kind]),
 );
 
+const volume = tuple<Volume>({
+  term: toNatural,
+  from: toPosition,
+  until: toPosition,
+  bytes: toNatural,
+  timestamp: toNatural,
+  parts: listOf(tuple({ until: toPosition, timestamp: toNatural, length: toNatural, checksum: toNatural })),
+  slot: toNatural,
+});
+
+const state = { write: encodeLogState, read: (field: unknown) => decodeLogState(toBytes(field)) };
+const place = { log: toRaftIndex, start: toPosition, bytes: toNatural };
+
+/** The fields after an entry's tag and timestamp. A batch follows them. Appends are the hot path, and are coded by hand. */
+const codecs = {
+  create: tuple({ name: toText, start: toPosition, bytes: toNatural, state }),
+  delete: tuple({ name: toText, ...place, state }),
+  alter: tuple({ name: toText, ...place, trims: toBoolean, state, producer: nullable(producerCodec) }),
+  document: tuple({ ...place, key: toText, value: nullable(toBytes) }),
+  archive: tuple({ name: toText, ...place, state, volume }),
+};
+
 /** The data of a Raft entry. */
 export function encodeLogEntry(entry: LogEntry): Uint8Array {
   return pack([tags[entry.kind], entry.timestamp, ...fieldsOf(entry)], formatOf(entry));
 }
 
 function fieldsOf(entry: LogEntry): readonly unknown[] {
-  const { start, bytes } = entry;
   switch (entry.kind) {
-    case "create":
-      return [entry.name, start, bytes, encodeLogState(entry.state), ...batchFields(entry.batch)];
     case "append": {
-      const { log, count, records, producer } = entry;
-      return [log, start, count, records, bytes, ...(producer === null ? [] : fromProducer(producer))];
+      const { log, start, count, records, bytes, producer } = entry;
+      return [log, start, count, records, bytes, ...(producer === null ? [] : producerCodec.write(producer))];
     }
+    case "create":
+      return [...codecs.create.write(entry), ...batchFields(entry.batch)];
+    case "alter":
+      return [...codecs.alter.write(entry), ...batchFields(entry.batch)];
     case "delete":
-      return [entry.name, entry.log, start, bytes, encodeLogState(entry.state)];
-    case "alter": {
-      const { name, log, trims, state, batch, producer } = entry;
-      const writer = producer && fromProducer(producer);
-      return [name, log, start, bytes, trims, encodeLogState(state), writer, ...batchFields(batch)];
-    }
+      return codecs.delete.write(entry);
     case "document":
-      return [entry.log, start, bytes, entry.key, entry.value];
+      return codecs.document.write(entry);
     case "archive":
-      return [entry.name, entry.log, start, bytes, encodeLogState(entry.state), fromVolume(entry.volume)];
+      return codecs.archive.write(entry);
   }
 }
 
@@ -72,11 +92,6 @@ export function decodeLogEntry(data: Uint8Array): LogEntry {
 
 function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly unknown[]): LogEntry {
   switch (kind) {
-    case "create": {
-      const [name, start, bytes, state, ...batch] = fields;
-      const head = { kind, timestamp, name: toText(name), start: toPosition(start), bytes: toNatural(bytes) };
-      return { ...head, state: toState(state), batch: toBatch(batch) };
-    }
     case "append": {
       const [log, start, count, records, bytes, ...producer] = fields;
       return {
@@ -87,37 +102,21 @@ function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly 
         bytes: toNatural(bytes),
         count: toNatural(count),
         records: toBytes(records),
-        producer: producer.length === 0 ? null : toProducer(producer),
+        producer: producer.length === 0 ? null : producerCodec.read(producer),
       };
     }
-    case "delete": {
-      const [name, log, start, bytes, state] = fields;
-      return { kind, timestamp, name: toText(name), ...toPlace(log, start, bytes), state: toState(state) };
-    }
-    case "alter": {
-      const [name, log, start, bytes, trims, state, producer, ...batch] = fields;
-      const head = { kind, timestamp, name: toText(name), ...toPlace(log, start, bytes) };
-      const change = { trims: toBoolean(trims), state: toState(state) };
-      return { ...head, ...change, producer: toNullable(producer, toProducer), batch: toBatch(batch) };
-    }
-    case "document": {
-      const [log, start, bytes, key, value] = fields;
-      const head = { kind, timestamp, ...toPlace(log, start, bytes) };
-      return { ...head, key: toText(key), value: toNullable(value, toBytes) };
-    }
-    case "archive": {
-      const [name, log, start, bytes, state, volume] = fields;
-      const head = { kind, timestamp, name: toText(name), ...toPlace(log, start, bytes) };
-      return { ...head, state: toState(state), volume: toVolume(volume) };
-    }
+    case "create":
+      return { kind, timestamp, ...codecs.create.read(fields), batch: toBatch(fields.slice(4)) };
+    case "alter":
+      return { kind, timestamp, ...codecs.alter.read(fields), batch: toBatch(fields.slice(7)) };
+    case "delete":
+      return { kind, timestamp, ...codecs.delete.read(fields) };
+    case "document":
+      return { kind, timestamp, ...codecs.document.read(fields) };
+    case "archive":
+      return { kind, timestamp, ...codecs.archive.read(fields) };
   }
 }
-
-function toPlace(log: unknown, start: unknown, bytes: unknown) {
-  return { log: toRaftIndex(log), start: toPosition(start), bytes: toNatural(bytes) };
-}
-
-const toState = (value: unknown): LogState => decodeLogState(toBytes(value));
 
 function toBatch([count, records]: readonly unknown[]): Batch | null {
   return count === undefined ? null : { count: toNatural(count), records: toBytes(records) };
@@ -125,42 +124,8 @@ function toBatch([count, records]: readonly unknown[]): Batch | null {
 
 /** The records that an entry appends; null if it appends none. */
 export function batchOf(entry: LogEntry): Batch | null {
-  switch (entry.kind) {
-    case "append":
-      return entry;
-    case "create":
-    case "alter":
-      return entry.batch;
-    case "delete":
-    case "document":
-    case "archive":
-      return null;
-  }
-}
-
-function fromVolume({ term, from, until, bytes, timestamp, parts, slot }: Volume): readonly unknown[] {
-  const packed = parts.map((part) => [part.until, part.timestamp, part.length, part.checksum]);
-  return [term, from, until, bytes, timestamp, packed, slot];
-}
-
-function toVolume(value: unknown): Volume {
-  const [term, from, until, bytes, timestamp, parts, slot] = toList(value);
-  return {
-    term: toNatural(term),
-    from: toPosition(from),
-    until: toPosition(until),
-    bytes: toNatural(bytes),
-    timestamp: toNatural(timestamp),
-    parts: toList(parts).map(toPart),
-    slot: toNatural(slot),
-  };
-}
-
-function toPart(value: unknown): VolumePart {
-  const [until, timestamp, length, checksum] = toList(value).map(toNatural);
-  if (until === undefined || timestamp === undefined || length === undefined || checksum === undefined)
-    throw new CodecError("a part of a volume is incomplete");
-  return { until: toSeq(until), timestamp, length, checksum };
+  if (entry.kind === "append") return entry;
+  return "batch" in entry ? entry.batch : null;
 }
 
 /** The bytes of a part of a volume: entries with batches. */

@@ -66,10 +66,54 @@ export function toNullable<T>(field: unknown, convert: (field: unknown) => T): T
   return field === null || field === undefined ? null : convert(field);
 }
 
+/** Writes a value as one field of a packed list, and reads it back. `read` throws `CodecError`. */
+export interface Codec<T, Written = unknown> {
+  write(value: T): Written;
+  read(field: unknown): T;
+}
+
+/** The form of a field. A value that is written as it is needs only its conversion, such as `toText`. */
+type Form<T> = Codec<T> | ((field: unknown) => T);
+
+/** The form of each field of an object. The order of the fields is their order in the bytes: add only at the end. */
+export type Layout<T> = { readonly [K in keyof T]-?: Form<T[K]> };
+
+const codecOf = <T>(form: Form<T>): Codec<T> =>
+  typeof form === "function" ? { write: (value) => value, read: form } : form;
+
+/** The codec of an object that is written as the list of its fields. A reader ignores further fields at the end. */
+export function tuple<T>(layout: Layout<T>): Codec<T, unknown[]> {
+  const fields = (Object.keys(layout) as (keyof T)[]).map((name) => ({
+    name,
+    ...codecOf<T[keyof T]>(layout[name]),
+  }));
+  // V8 turns an object into a slow dictionary if many fields are added by computed names. A copy has all fields at once.
+  const blank = Object.fromEntries(fields.map(({ name }) => [name, null])) as T;
+  return {
+    write: (value) => fields.map(({ name, write }) => write(value[name])),
+    read: (field) => {
+      const [list, value] = [toList(field), { ...blank }];
+      let at = 0;
+      for (const { name, read } of fields) value[name] = read(list[at++]);
+      return value;
+    },
+  };
+}
+
+export function nullable<T>(form: Form<T>): Codec<T | null> {
+  const { write, read } = codecOf(form);
+  return {
+    write: (value) => (value === null ? null : write(value)),
+    read: (field) => toNullable(field, read),
+  };
+}
+
+export const listOf = <T>({ write, read }: Codec<T>): Codec<readonly T[]> => ({
+  write: (values) => values.map(write),
+  read: (field) => toList(field).map(read),
+});
+
 /** Bytes that no encoder of this version wrote: damaged, or of a newer version. */
 export class CodecError extends Error {
-  constructor(message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = "CodecError";
-  }
+  override readonly name = "CodecError";
 }
