@@ -1,4 +1,4 @@
-import type { LogId, Seq, StoredBatch } from "../log/types.ts";
+import type { LogId, Seq } from "../log/types.ts";
 import type { Document, Life, LogView, Tail } from "../log/view.ts";
 import type { Identity, Phase } from "../raft/configuration.ts";
 import type { Persist } from "../raft/ready.ts";
@@ -50,9 +50,7 @@ export interface Storage extends LogReader {
   deadBytes(upTo: Index): number;
   /** The state of all logs as of the entry `upTo`, which need not be committed. */
   view(upTo: Index): LogView;
-  /** Batches of one log, in order. Batches that are in volumes are left out. */
-  batches(range: BatchRange): readonly StoredBatch[];
-  /** Like `batches`, but returns the whole entries. */
+  /** The entries with the batches of one log, in order. Batches that are in volumes are left out. */
   batchEntries(range: BatchRange): readonly Entry[];
   /** Whether any log has volumes, committed or not. */
   hasVolumes(): boolean;

@@ -1,4 +1,4 @@
-import { type LogId, type Seq, type StoredBatch, toSeq } from "../log/types.ts";
+import { type LogId, type Seq, toSeq } from "../log/types.ts";
 import type { Document, Life, LogView } from "../log/view.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import {
@@ -11,7 +11,7 @@ import {
   takeWithin,
 } from "./contract.ts";
 import { column, firstValue, limitTo, type Sql } from "./database.ts";
-import { isFreeing, kindIn, toStoredBatch } from "./row.ts";
+import { isFreeing, kindIn } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf } from "./schema.ts";
 import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
 import { type LifeRow, lifeColumns, readDocuments, SqliteView, toLife } from "./sqlite-view.ts";
@@ -44,10 +44,6 @@ export class SqliteReads {
 
   documents(range: DocumentRange): readonly Document[] {
     return readDocuments(this.sql, range);
-  }
-
-  batches(range: BatchRange): readonly StoredBatch[] {
-    return this.batchEntries(range).map(toStoredBatch);
   }
 
   /** Throws `StorageError` for a damaged row. */

@@ -48,7 +48,6 @@ export class WriteBehind implements Storage {
   readonly lastFreeing: Storage["lastFreeing"] = (...args) => this.#current.lastFreeing(...args);
   readonly deadBytes: Storage["deadBytes"] = (...args) => this.#current.deadBytes(...args);
   readonly view: Storage["view"] = (...args) => this.#current.view(...args);
-  readonly batches: Storage["batches"] = (...args) => this.#current.batches(...args);
   readonly batchEntries: Storage["batchEntries"] = (...args) => this.#current.batchEntries(...args);
   readonly hasVolumes: Storage["hasVolumes"] = () => this.#current.hasVolumes();
   readonly names: Storage["names"] = (...args) => this.#current.names(...args);

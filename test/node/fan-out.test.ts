@@ -325,8 +325,8 @@ describe("a tail ends", () => {
     append();
     append();
     const { storage } = leader.host;
-    const read = storage.batches.bind(storage);
-    vi.spyOn(storage, "batches").mockImplementation((range) => {
+    const read = storage.batchEntries.bind(storage);
+    vi.spyOn(storage, "batchEntries").mockImplementation((range) => {
       if (range.from > 0) return read(range);
       throw new StorageError("damaged-entry", "entry 3 is damaged", toIndex(3));
     });

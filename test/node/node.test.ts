@@ -181,12 +181,12 @@ describe("a damaged row", () => {
     leader.run(create);
     leader.run(append());
     const { storage } = leader.host;
-    const { batches } = storage;
-    storage.batches = () => {
+    const { batchEntries } = storage;
+    storage.batchEntries = () => {
       throw new StorageError("damaged-entry", "entry 3 is damaged", toIndex(3));
     };
     expect(leader.run(page({ at: "earliest" }))).toMatchObject({ kind: "failure", reason: "unreadable" });
-    storage.batches = batches;
+    storage.batchEntries = batchEntries;
     expect(leader.run(append())).toMatchObject({ outcome: { start: 1 } });
     expect(leader.run(page({ at: "earliest" }))).toMatchObject({ result: { next: 2 } });
   });

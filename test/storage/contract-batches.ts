@@ -3,6 +3,7 @@ import { createCommand } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { BatchRange, Storage } from "../../src/storage/contract.ts";
+import { toStoredBatch } from "../../src/storage/row.ts";
 import { appendTo, begun, everything, lastIndex, run, type WithStorage } from "./fixture.ts";
 
 /** Pages of a log. */
@@ -18,7 +19,10 @@ export function batchesContract(withStorage: WithStorage): void {
 
   /** Starts of the batches of a deleted log, which has batches at 0, 2, 4 and 6. */
   const starts = (storage: Storage, range: Partial<BatchRange>) =>
-    storage.batches({ ...base, ...range }).map((found) => found.start);
+    storage
+      .batchEntries({ ...base, ...range })
+      .map(toStoredBatch)
+      .map((found) => found.start);
 
   const four = (storage: Storage) => {
     const append = (fill: number) => appendTo("a", { count: 2, fill });
@@ -29,7 +33,7 @@ export function batchesContract(withStorage: WithStorage): void {
   it("are returned in order, as they were appended", () =>
     withStorage((storage) => {
       four(storage);
-      const [first] = storage.batches(base);
+      const [first] = storage.batchEntries(base).map(toStoredBatch);
       expect(first).toMatchObject({ start: 0, count: 2, timestamp: 1_000 });
       expect(new Uint8Array(first?.records ?? [])).toEqual(appendRecords(1));
       expect(starts(storage, {})).toEqual([0, 2, 4, 6]);

@@ -3,6 +3,7 @@ import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { type Command, type CreateCommand, toSeq } from "../../src/log/types.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
+import { toStoredBatch } from "../../src/storage/row.ts";
 import {
   appendTo,
   begun,
@@ -72,7 +73,9 @@ export function compactionContract(withStorage: WithStorage): void {
       storage.removeDead(100);
       expect(indexes(storage)).toEqual([7, 8]);
       const range = { recordsMax: 9, bytesMax: 999, upTo: everything };
-      const batches = storage.batches({ log: toIndex(7), from: toSeq(0), until: toSeq(9), ...range });
+      const batches = storage
+        .batchEntries({ log: toIndex(7), from: toSeq(0), until: toSeq(9), ...range })
+        .map(toStoredBatch);
       expect(batches).toMatchObject([{ start: 2, count: 2 }]);
       expect(storage.names({ prefix: "", after: null, limit: 9, upTo: everything })).toEqual(["a"]);
     }));
@@ -317,7 +320,7 @@ function seen(storage: Storage): unknown {
   const [log, view] = [toIndex(1), storage.view(everything)];
   const range = { from: toSeq(0), until: toSeq(9), recordsMax: 9, bytesMax: 999, upTo: everything };
   return {
-    batches: storage.batches({ log, ...range }),
+    batches: storage.batchEntries({ log, ...range }).map(toStoredBatch),
     life: view.life("a"),
     tail: view.tail(log),
     ends: [0, 1, 2, 3].map((seq) => view.batchAt(log, seq)),

@@ -6,6 +6,7 @@ import { evaluate } from "../../src/node/reading/queries.ts";
 import type { Persist } from "../../src/raft/ready.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
+import { toStoredBatch } from "../../src/storage/row.ts";
 import { appendTo, command, forkOf, lastIndex, madeLog, noop, persist, run } from "./fixture.ts";
 
 const logNames = ["a", "b", "ab"];
@@ -307,7 +308,9 @@ function dumpLogs(storage: Storage, upTo: Index): unknown {
       [0, 1, 3].map((skip) => {
         const from = toSeq(start + skip);
         const until = toSeq(start + 9);
-        const found = storage.batches({ log, from, until, recordsMax: 5, bytesMax: 120, upTo });
+        const found = storage
+          .batchEntries({ log, from, until, recordsMax: 5, bytesMax: 120, upTo })
+          .map(toStoredBatch);
         return found.map(({ records, ...rest }) => ({ ...rest, records: [...records] }));
       }),
     ),

@@ -83,7 +83,7 @@ describe("sqlite", () => {
       explaining.names({ prefix: "a", after: "a", limit: 9, upTo: everything });
       explaining.heads(["a"], everything);
       explaining.entries(toIndex(1), toIndex(5), 9_000);
-      explaining.batches(batchesOfA);
+      explaining.batchEntries(batchesOfA);
       explaining.term(toIndex(3));
       expect(plan.length).toBeGreaterThan(8);
       for (const step of plan)
@@ -131,7 +131,7 @@ describe("sqlite refuses to read", () => {
       withNode((storage, sql) => {
         sql.exec(`UPDATE entries SET ${change} WHERE idx = 4`);
         expect(faultOf(() => storage.entries(toIndex(3), toIndex(5), 9_000))).toEqual(damaged);
-        expect(faultOf(() => storage.batches(batchesOfA))).toEqual(damaged);
+        expect(faultOf(() => storage.batchEntries(batchesOfA))).toEqual(damaged);
         expect(storage.entries(toIndex(5), toIndex(5), 9_000)).toHaveLength(1);
       }),
   );

@@ -45,13 +45,10 @@ export class Reading {
     this.view = storage.view(upTo);
   }
 
-  /** As `Storage.batches`. The log's records before the sequence number `archived` are in volumes. */
-  batches(range: Omit<BatchRange, "upTo">, archived: number): readonly StoredBatch[] {
-    if (range.from >= archived) return this.#storage.batches({ ...range, upTo: this.#upTo });
-    return this.entries(range, archived).map(toStoredBatch);
-  }
-
-  /** As `batches`, but returns whole entries. A page ends at the same record, whether it is archived or not. */
+  /**
+   * As `Storage.batchEntries`. The log's records before the sequence number `archived` are in volumes. A page ends at the same
+   * record, whether it is archived or not.
+   */
   entries(range: Omit<BatchRange, "upTo">, archived: number): readonly Entry[] {
     const { from, until, recordsMax, bytesMax } = range;
     const rows = { ...range, upTo: this.#upTo };
@@ -68,7 +65,7 @@ export class Reading {
     return [...old, ...this.#storage.batchEntries(rest)];
   }
 
-  /** The first record of a span that was appended at this time or later, or the span's end. `archived` as in `batches`. */
+  /** The first record of a span that was appended at this time or later, or the span's end. `archived` as in `entries`. */
   seekTime(span: Span, timestamp: number, archived: number): Seq {
     const found = seek(span, this.view, (batch) => batch.timestamp < timestamp);
     if (found >= archived || found >= span.until) return found;

@@ -248,7 +248,7 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], room: Room): re
   for (const { log, from, until, archived } of spans) {
     if (recordsMax <= 0 || bytesMax <= 0) break;
     const range = { log, from: toSeq(from), until: toSeq(until), recordsMax, bytesMax };
-    const found = reading.batches(range, archived).map((batch) => cutAt(until, batch));
+    const found = reading.entries(range, archived).map((entry) => cutAt(until, toStoredBatch(entry)));
     requireDense(log, from, found);
     batches.push(...found);
     const covered = endOf(found) ?? from;

@@ -6,6 +6,7 @@ import { firstNeeded, type LogView } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index, Term } from "../../raft/types.ts";
 import type { LogHead, Storage } from "../../storage/contract.ts";
+import { toStoredBatch } from "../../storage/row.ts";
 import { type Pace, resultCostMs } from "../../transport/pace.ts";
 import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../transport/protocol.ts";
 import type { Count, Notes } from "../chores/notes.ts";
@@ -211,6 +212,6 @@ function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index)
     return tail.bytes - Math.max(0, volume.bytes - length);
   }
   const range = { log: life.id, from, until: toSeq(from + 1), recordsMax: 1, bytesMax: 1, upTo };
-  const [first] = storage.batches(range);
+  const [first] = storage.batchEntries(range).map(toStoredBatch);
   return tail.bytes - (view.batchAt(life.id, from)?.bytes ?? 0) + (first?.records.length ?? 0);
 }

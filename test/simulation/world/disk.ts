@@ -1,4 +1,4 @@
-import type { LogId, StoredBatch } from "../../../src/log/types.ts";
+import type { LogId } from "../../../src/log/types.ts";
 import type { Document, Life, LogView } from "../../../src/log/view.ts";
 import { decodeConfiguration, type Identity } from "../../../src/raft/configuration.ts";
 import type { Persist } from "../../../src/raft/ready.ts";
@@ -307,10 +307,6 @@ export class Disk implements Storage {
 
   view(upTo: Index): LogView {
     return this.#inner.view(upTo);
-  }
-
-  batches(range: BatchRange): readonly StoredBatch[] {
-    return this.#inner.batches(range);
   }
 
   batchEntries(range: BatchRange): readonly Entry[] {
