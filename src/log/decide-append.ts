@@ -23,11 +23,11 @@ import {
   type LogState,
   type ProducerTuple,
   type RenewCommand,
-  type Seq,
+  type StoredBatch,
   type TrimCommand,
   toSeq,
 } from "./types.ts";
-import type { Life, LogView, ProducerBatch } from "./view.ts";
+import type { Life, LogView } from "./view.ts";
 
 /** The media type of a log whose records are JSON values, not bytes or texts. */
 export const JSON_TYPE = "application/json";
@@ -36,14 +36,8 @@ export function decideAppend(command: AppendCommand, subject: Subject): Decision
   const { producer } = command;
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
-  const { life, view } = subject;
-  const verdict = producer === null ? null : checkProducer(producer, life, view);
-  if (verdict?.kind === "refused") return refuse(verdict.refusal);
-  if (verdict?.kind === "duplicate") {
-    const { batch, lastSeq } = verdict;
-    const outcome = appended(batch, batch.index, batch.term, lastSeq, life.state.closed);
-    return answer({ ...outcome, duplicate: true });
-  }
+  const verdict = producer && checkProducer(producer, subject.life, subject.view);
+  if (verdict !== null) return answer(verdict);
   const unmet = unmetCondition(command, subject);
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
 }
@@ -86,14 +80,8 @@ function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   return propose(entry, outcome);
 }
 
-interface Positions {
-  readonly start: Seq;
-  readonly count: number;
-  readonly timestamp: number;
-}
-
 function appended(
-  { start, count, timestamp }: Positions,
+  { start, count, timestamp }: Omit<StoredBatch, "records">,
   index: Index,
   term: Term,
   producerSeq: number | null,
@@ -114,33 +102,29 @@ function appended(
   };
 }
 
-/** Whether a producer's batch is the next one, already in the log, or out of order. */
-type ProducerVerdict =
-  | { readonly kind: "next" }
-  /** `lastSeq` is the producer's newest batch of this epoch. */
-  | { readonly kind: "duplicate"; readonly batch: ProducerBatch; readonly lastSeq: number }
-  | { readonly kind: "refused"; readonly refusal: Refusal };
-
 /**
+ * The outcome of a producer's batch that is already in the log, or out of order. Null: it is the next batch.
+ *
  * Within an epoch a producer's batches count from 0 without a gap. A new epoch ends all earlier ones. A gap in a closed
  * log is refused as closed, because the missing batches can't come any more (Durable Streams §5.2.1).
  */
-function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView): ProducerVerdict {
+function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView): Outcome | null {
   const last = view.lastBatch(id, tuple.id) ?? closing(tuple, state);
   if (last !== null && tuple.epoch < last.epoch)
     return refused({ reason: "stale-producer-epoch", epoch: last.epoch });
   const isNewEpoch = last !== null && tuple.epoch > last.epoch;
   const expectedSeq = last !== null && tuple.epoch === last.epoch ? last.seq + 1 : 0;
-  if (tuple.seq === expectedSeq) return { kind: "next" };
+  if (tuple.seq === expectedSeq) return null;
   if (tuple.seq > expectedSeq && state.closed)
     return refused({ reason: "log-closed", tail: view.tail(id).seq });
   if (tuple.seq > expectedSeq)
     return refused({ reason: "producer-sequence-gap", expectedSeq, receivedSeq: tuple.seq, isNewEpoch });
   const lastSeq = expectedSeq - 1;
   const batch = view.batch(id, tuple.id, tuple.epoch, tuple.seq);
-  if (batch !== null) return { kind: "duplicate", batch, lastSeq };
-  // An epoch's batches have no gaps, so this batch was stored. Its row was removed when its records were trimmed or archived.
   const { earliest, closed } = state;
+  if (batch !== null)
+    return { ...appended(batch, batch.index, batch.term, lastSeq, closed), duplicate: true };
+  // An epoch's batches have no gaps, so this batch was stored. Its row was removed when its records were trimmed or archived.
   const tail = view.tail(id).seq;
   return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
 }
@@ -149,7 +133,7 @@ function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView)
 const closing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple | null =>
   closedBy?.id === id ? closedBy : null;
 
-const refused = (refusal: Refusal): ProducerVerdict => ({ kind: "refused", refusal });
+const refused = (refusal: Refusal): Outcome => ({ kind: "refused", refusal });
 
 export function decideTrim({ before }: TrimCommand, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
@@ -164,9 +148,9 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
   if (producer === null) return closed ? unchanged(subject) : change(subject, { closed: true });
   if (closed && closedBy !== null && isSame(producer, closedBy)) return retry(subject);
   const verdict = checkProducer(producer, life, view);
-  const refusal = verdict.kind === "refused" ? verdict.refusal : null;
+  const refusal = verdict?.kind === "refused" ? verdict.refusal : null;
   // A trimmed batch counts as a retry too: a close does not need the positions of the batch's records.
-  const isRetry = verdict.kind === "duplicate" || refusal?.reason === "batch-trimmed";
+  const isRetry = verdict?.kind === "appended" || refusal?.reason === "batch-trimmed";
   if (refusal !== null && !isRetry) return refuse(refusal);
   if (closed) return refuse({ reason: "log-closed", tail: tail.seq });
   // The tuple belongs to an append that did not close the log.

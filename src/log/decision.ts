@@ -15,9 +15,9 @@ import type { Life, LogView, Tail } from "./view.ts";
 
 /**
  * The leader's decision on a command. It is based on the entries so far, and the caller learns of it only once all of them are
- * committed in the leader's term.
+ * committed in the leader's term. An answer writes nothing.
  */
-export type Decision = Proposal | Answered;
+export type Decision = Proposal | { readonly kind: "answer"; readonly outcome: Outcome };
 
 /** An entry to replicate. `outcome` is called once the entry is committed. */
 export interface Proposal {
@@ -26,21 +26,15 @@ export interface Proposal {
   readonly outcome: (index: Index, term: Term) => Outcome;
 }
 
-/** A decision that writes nothing. */
-export interface Answered {
-  readonly kind: "answer";
-  readonly outcome: Outcome;
-}
-
 export function propose(entry: LogEntry, outcome: Proposal["outcome"]): Proposal {
   return { kind: "propose", entry, outcome };
 }
 
-export function answer(outcome: Outcome): Answered {
+export function answer(outcome: Outcome): Decision {
   return { kind: "answer", outcome };
 }
 
-export function refuse(refusal: Refusal): Answered {
+export function refuse(refusal: Refusal): Decision {
   return answer({ kind: "refused", refusal });
 }
 

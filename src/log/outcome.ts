@@ -6,10 +6,13 @@ export type Outcome =
   | Created
   | Appended
   | Altered
-  | Deleted
-  | ConsumerOutcome
-  | Documented
-  | RestoredOutcome
+  | { readonly kind: "deleted" }
+  /** Null: there is no such consumer, and there was nothing to do. */
+  | { readonly kind: "consumer"; readonly consumer: Consumer | null }
+  /** `version` is the version to expect in the next write; 0 if there is no value any more. */
+  | { readonly kind: "documented"; readonly version: number }
+  /** `tail` is the position of the log's next record. `whole`: nothing is missing any more. */
+  | { readonly kind: "restored"; readonly tail: Seq; readonly whole: boolean }
   | Refused;
 
 /** The outcome of each kind of command, unless the log's state forbids it. */
@@ -76,16 +79,6 @@ export interface Altered {
   readonly duplicate: boolean;
 }
 
-export interface Deleted {
-  readonly kind: "deleted";
-}
-
-export interface ConsumerOutcome {
-  readonly kind: "consumer";
-  /** Null: there is no such consumer, and there was nothing to do. */
-  readonly consumer: Consumer | null;
-}
-
 /** A durable position in a log. */
 export interface Consumer {
   readonly position: Seq;
@@ -100,20 +93,6 @@ export interface Lease {
   readonly until: number;
   /** The duration that was asked for. */
   readonly ms: number;
-}
-
-export interface Documented {
-  readonly kind: "documented";
-  /** The version to expect in the next write; 0 if there is no value any more. */
-  readonly version: number;
-}
-
-export interface RestoredOutcome {
-  readonly kind: "restored";
-  /** The position of the log's next record. */
-  readonly tail: Seq;
-  /** Nothing is missing any more. */
-  readonly whole: boolean;
 }
 
 /** The committed state of the log forbids the command. Nothing was written. */

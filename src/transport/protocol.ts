@@ -206,31 +206,21 @@ export interface OutcomesAnswer<O extends Outcome = Outcome> {
   readonly answers: readonly (OutcomeAnswer<O> | Failure)[];
 }
 
-/** The first step of a change is committed, and the others follow by themselves. Or a forced recovery is committed. */
-export interface MembersAnswer {
-  readonly kind: "members";
+/** The configuration in force at the node that answers. */
+interface InForce {
   readonly configuration: Configuration;
   /** The index to expect in the next change. */
   readonly configurationIndex: Index;
 }
 
-/** The change is refused. Nothing was written. */
-export interface MembersRefused {
-  readonly kind: "members-refused";
-  readonly reason: ChangeRefusal;
-  /** The configuration in force, which is committed. */
-  readonly configuration: Configuration;
-  readonly configurationIndex: Index;
-}
+/** The first step of a change is committed, and the others follow by themselves. Or a forced recovery is committed. */
+export type MembersAnswer = InForce & { readonly kind: "members" };
+
+/** The change is refused. Nothing was written, and the configuration is committed. */
+export type MembersRefused = InForce & { readonly kind: "members-refused"; readonly reason: ChangeRefusal };
 
 /** The node did not make itself the only voter. Nothing was written. */
-export interface RecoverRefused {
-  readonly kind: "recover-refused";
-  readonly reason: RecoveryRefusal;
-  /** The configuration in force at this node. */
-  readonly configuration: Configuration;
-  readonly configurationIndex: Index;
-}
+export type RecoverRefused = InForce & { readonly kind: "recover-refused"; readonly reason: RecoveryRefusal };
 
 /** A query's result, and the committed index at which it was read. */
 export interface QueryAnswer<R extends QueryResult = QueryResult> {

@@ -24,8 +24,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a producer's retry is stored again",
     file: "src/log/decide-append.ts",
-    original: 'if (batch !== null) return { kind: "duplicate", batch, lastSeq };',
-    fault: 'if (batch !== null) return { kind: "next" };',
+    original: "return { ...appended(batch, batch.index, batch.term, lastSeq, closed), duplicate: true };",
+    fault: "return null;",
   },
   {
     name: "damaged rows are never repaired",
