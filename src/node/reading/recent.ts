@@ -1,5 +1,5 @@
-import { type AppendEntry, type LogEntry, type LogId, toSeq, type Volume } from "../../log/types.ts";
-import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../../log/view.ts";
+import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
+import type { Life, LogView, ProducerBatch, Tail } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
@@ -37,7 +37,9 @@ export class RecentEntries implements LogReader {
   }
 
   term(index: Index): Term | null {
-    return this.#at(index)?.term ?? this.#storage.term(index);
+    const first = this.#entries[0];
+    const kept = first === undefined || index < first.index ? undefined : this.#entries[index - first.index];
+    return kept?.term ?? this.#storage.term(index);
   }
 
   entries(from: Index, to: Index, limit: number): readonly Entry[] | null {
@@ -55,11 +57,6 @@ export class RecentEntries implements LogReader {
 
   configuration(upTo: Index): Entry | null {
     return this.#storage.configuration(upTo);
-  }
-
-  #at(index: Index): Entry | undefined {
-    const first = this.#entries[0];
-    return first === undefined || index < first.index ? undefined : this.#entries[index - first.index];
   }
 
   #keep(entries: Entry[]): void {
@@ -113,33 +110,14 @@ export class RecentLogs implements LogView {
     return this.#recall(this.#batches, keyOf(log, producer), () => this.#rows.lastBatch(log, producer));
   }
 
-  lifeOf(log: LogId): Life | null {
-    return this.#rows.lifeOf(log);
-  }
-
-  forksOf(log: LogId): readonly LogId[] {
-    return this.#rows.forksOf(log);
-  }
-
-  batchAt(log: LogId, seq: number): BatchMark | null {
-    return this.#rows.batchAt(log, seq);
-  }
-
-  volumes(log: LogId, from: number, limit: number): readonly Volume[] {
-    return this.#rows.volumes(log, from, limit);
-  }
-
-  batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null {
-    return this.#rows.batch(log, producer, epoch, seq);
-  }
-
-  document(log: LogId, key: string): Document | null {
-    return this.#rows.document(log, key);
-  }
-
-  documentChangedAt(log: LogId, key: string): number {
-    return this.#rows.documentChangedAt(log, key);
-  }
+  readonly lifeOf: LogView["lifeOf"] = (...args) => this.#rows.lifeOf(...args);
+  readonly forksOf: LogView["forksOf"] = (...args) => this.#rows.forksOf(...args);
+  readonly batchAt: LogView["batchAt"] = (...args) => this.#rows.batchAt(...args);
+  readonly volumes: LogView["volumes"] = (...args) => this.#rows.volumes(...args);
+  readonly batch: LogView["batch"] = (...args) => this.#rows.batch(...args);
+  readonly document: LogView["document"] = (...args) => this.#rows.document(...args);
+  readonly documentChangedAt: LogView["documentChangedAt"] = (...args) =>
+    this.#rows.documentChangedAt(...args);
 
   /**
    * Notes an entry that the leader has proposed. An append updates the remembered data. Any other change is read from its row.

@@ -144,7 +144,7 @@ export function awaitEntry(
     if (isCommitted === null) ticket.answer(failure(parts, "outcome-unknown"));
     else ticket.answer(isCommitted ? answer : failure(parts, "superseded"));
   };
-  ticket.atEnd(parts.waiting.forEntry({ index, run }));
+  ticket.atEnd(parts.waiting.entries.add({ index, run }));
 }
 
 /**

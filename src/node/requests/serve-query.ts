@@ -54,7 +54,7 @@ function answerQuery(
   const enough = toIndex(Math.max(index, snapshot.readableIndex));
   if (enough > commitIndex)
     ticket.atEnd(
-      parts.waiting.forCommit({ index: enough, run: () => answerQuery(parts, request, index, ticket) }),
+      parts.waiting.commits.add({ index: enough, run: () => answerQuery(parts, request, index, ticket) }),
     );
   else if (hasTurn || !parts.pace.mustWait(tenant)) answerNow(parts, request, ticket);
   else awaitTurn(parts, tenant, ticket, () => answerQuery(parts, request, index, ticket, true));
@@ -117,7 +117,7 @@ function awaitTail(
   const again = { ...request, query: { ...query, from, waitMs: Number.POSITIVE_INFINITY } };
   ticket.ifLate = () => empty;
   ticket.atEnd(
-    parts.waiting.forTail({ log: page.log, run: () => answerQuery(parts, again, toIndex(0), ticket) }),
+    parts.waiting.tails.add({ log: page.log, run: () => answerQuery(parts, again, toIndex(0), ticket) }),
   );
   if (Number.isFinite(query.waitMs))
     ticket.atEnd(parts.host.after(query.waitMs, () => ticket.answer(ticket.ifLate())));

@@ -27,28 +27,16 @@ type ReadWait = (index: Index | null) => void;
 export class Waiting {
   readonly #parts: NodeParts;
   /** Writes that wait for their own entries. */
-  readonly #entries = new Set<CommitWait>();
+  readonly entries = new Waits<CommitWait>();
   /** Reads that wait for the index that they must see. */
-  readonly #commits = new Set<CommitWait>();
-  readonly #tails = new Set<TailWait>();
+  readonly commits = new Waits<CommitWait>();
+  readonly tails = new Waits<TailWait>();
   readonly #reads = new Map<number, ReadWait>();
   /** The commit index up to which waits for changed logs were notified. */
   #toldCommit: Index = toIndex(0);
 
   constructor(parts: NodeParts) {
     this.#parts = parts;
-  }
-
-  forEntry(wait: CommitWait): () => void {
-    return join(this.#entries, wait);
-  }
-
-  forCommit(wait: CommitWait): () => void {
-    return join(this.#commits, wait);
-  }
-
-  forTail(wait: TailWait): () => void {
-    return join(this.#tails, wait);
   }
 
   forRead(context: number, wait: ReadWait): void {
@@ -60,18 +48,6 @@ export class Waiting {
     return this.#reads.size;
   }
 
-  get hasEntries(): boolean {
-    return this.#entries.size > 0;
-  }
-
-  get hasCommits(): boolean {
-    return this.#commits.size > 0;
-  }
-
-  get hasTails(): boolean {
-    return this.#tails.size > 0;
-  }
-
   /** Ends the waits that are over. Called after a cycle, with the reads that it confirmed. */
   settle(reads: readonly ConfirmedRead[]): void {
     for (const { context, index } of reads) {
@@ -81,8 +57,8 @@ export class Waiting {
     }
     const { role, commitIndex } = this.#parts.raft.state;
     if (role.name !== "leader") this.#loseReads();
-    end(this.#entries, ({ index }) => index <= commitIndex);
-    end(this.#commits, ({ index }) => index <= commitIndex);
+    this.entries.end(({ index }) => index <= commitIndex);
+    this.commits.end(({ index }) => index <= commitIndex);
     this.#tellTails(commitIndex);
   }
 
@@ -99,22 +75,31 @@ export class Waiting {
     const { snapshot } = this.#parts.raft.state;
     if (commitIndex === told || commitIndex < snapshot.readableIndex) return;
     this.#toldCommit = advanced(told, commitIndex, "the index that requests know");
-    if (!this.hasTails) return;
+    if (this.tails.size === 0) return;
     const logs = told < snapshot.index ? null : this.#parts.storage.touched(told, commitIndex);
-    end(this.#tails, ({ log }) => logs === null || logs.includes(log));
+    this.tails.end(({ log }) => logs === null || logs.includes(log));
   }
 }
 
-function join<T>(waits: Set<T>, wait: T): () => void {
-  waits.add(wait);
-  return () => waits.delete(wait);
-}
+class Waits<T extends { readonly run: () => void }> {
+  readonly #waits = new Set<T>();
 
-/** Runs the waits that are over. All are removed first, because running one may add a new wait. */
-function end<T extends { readonly run: () => void }>(waits: Set<T>, isOver: (wait: T) => boolean): void {
-  const over = [...waits].filter(isOver);
-  for (const wait of over) waits.delete(wait);
-  for (const wait of over) wait.run();
+  get size(): number {
+    return this.#waits.size;
+  }
+
+  /** Returns a function that cancels the wait. */
+  add(wait: T): () => void {
+    this.#waits.add(wait);
+    return () => this.#waits.delete(wait);
+  }
+
+  /** Runs the waits that are over. All are removed first, because running one may add a new wait. */
+  end(isOver: (wait: T) => boolean): void {
+    const over = [...this.#waits].filter(isOver);
+    for (const wait of over) this.#waits.delete(wait);
+    for (const wait of over) wait.run();
+  }
 }
 
 /** One request under way: answered exactly once, in time or by its deadline. */
@@ -177,7 +162,7 @@ export class Readers {
   /** Call this before consensus handles messages. The answers to them tell the leader whether readers wait. */
   report(messages: readonly Message[]): void {
     const { raft, load, waiting } = this.#parts;
-    const hasReaders = this.#hasTails || load.readers.total > 0 || waiting.hasEntries;
+    const hasReaders = this.#hasTails || load.readers.total > 0 || waiting.entries.size > 0;
     raft.expectCommits(hasReaders);
     if (messages.some(({ type }) => type === "AppendEntries")) this.#isTold = hasReaders;
   }
@@ -203,6 +188,8 @@ export class Readers {
     const { raft, waiting } = this.#parts;
     const { sleepMark, lastIndex, commitIndex } = raft.state;
     if (sleepMark !== null) return false;
-    return waiting.hasCommits || (lastIndex > commitIndex && (this.#hasTails || waiting.hasTails));
+    return (
+      waiting.commits.size > 0 || (lastIndex > commitIndex && (this.#hasTails || waiting.tails.size > 0))
+    );
   }
 }
