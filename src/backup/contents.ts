@@ -2,8 +2,8 @@ import { CONSUMER_PREFIX, decodeConsumer, decodeLimits, hasLimits, type Limits }
 import { batchOf } from "../log/entry-codec.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import {
+  type Ancestor,
   type DocumentEntry,
-  type Fork,
   type LogEntry,
   type LogId,
   type LogState,
@@ -186,11 +186,9 @@ export interface Target {
   readonly archived: readonly Span[];
 }
 
-/** The records that a target gets from one life, `until` exclusive. */
-export interface Source {
+/** The records that a target gets from one life. */
+export interface Source extends Span {
   readonly target: Target;
-  readonly from: number;
-  readonly until: number;
   /** Whether the records were appended to a fork's source. Then the target does not know their producers. */
   readonly isInherited: boolean;
 }
@@ -220,29 +218,21 @@ export function oneLog({ logs }: Contents, from: string, name: string): Selectio
   if (log === undefined) return null;
   const { fork, earliest, start } = log.state;
   const state = { ...log.state, fork: null, start: fork !== null && earliest < start ? earliest : start };
-  const archived = [...archivedBefore(fork, logs), ...log.archived];
-  const target = { log, name, state, archived };
-  return {
-    targets: [target],
-    sources: new Map([...inherited(target, fork), [log.id, { target, ...everything }]]),
-  };
+  const lineage = fork?.lineage ?? [];
+  const shared = lineage.flatMap((ancestor) => archivedIn(ancestor, logs));
+  const target = { log, name, state, archived: [...shared, ...log.archived] };
+  const sources = new Map<LogId, Source>();
+  for (const [at, { log: id, until }] of lineage.entries()) {
+    const first = Math.max(state.start, lineage[at - 1]?.until ?? 0);
+    sources.set(id, { target, from: first, until, isInherited: true });
+  }
+  return { targets: [target], sources: sources.set(log.id, { target, ...everything }) };
 }
 
-/** The archived records that a fork shares with its sources. */
-function archivedBefore(fork: Fork | null, logs: readonly FoundLog[]): readonly Span[] {
-  const lineage = fork?.lineage ?? [];
-  return lineage.flatMap(({ log: id, until }) => {
-    const archived = logs.find((log) => log.id === id)?.archived ?? [];
-    return archived
-      .filter(({ from }) => from < until)
-      .map((span) => ({ from: span.from, until: Math.min(span.until, until) }));
-  });
-}
-
-function inherited(target: Target, fork: Fork | null): readonly (readonly [LogId, Source])[] {
-  const lineage = fork?.lineage ?? [];
-  return lineage.map(({ log, until }, at) => {
-    const from = Math.max(target.state.start, lineage[at - 1]?.until ?? 0);
-    return [log, { target, from, until, isInherited: true }] as const;
-  });
+/** The archived records that a fork shares with one of its ancestors. */
+function archivedIn({ log, until }: Ancestor, logs: readonly FoundLog[]): readonly Span[] {
+  const archived = logs.find(({ id }) => id === log)?.archived ?? [];
+  return archived
+    .filter(({ from }) => from < until)
+    .map((span) => ({ from: span.from, until: Math.min(span.until, until) }));
 }

@@ -1,6 +1,6 @@
 import crc32c from "crc-32/crc32c.js";
 import { decodeLogEntry } from "../log/entry-codec.ts";
-import { CodecError, pack, toList, toNatural, toText, unpack } from "../log/packed.ts";
+import { CodecError, pack, toList, toNatural, toRaftIndex, toText, unpack } from "../log/packed.ts";
 import { SLOTS } from "../log/slot.ts";
 import type { LogEntry, LogId } from "../log/types.ts";
 import { isIntact } from "../raft/messages.ts";
@@ -127,15 +127,8 @@ function misplaced(first: Part, after: Index | null): BackupError {
 
 /** Whether a part can come after the rows up to `reached`; null: any part can. */
 function isNext(part: Part, reached: Index | null): boolean {
-  switch (part.kind) {
-    case "head":
-    case "archived":
-      return true;
-    case "rows":
-      return reached === null || part.after === reached;
-    case "end":
-      return reached === null || part.index === reached;
-  }
+  if (reached === null || part.kind === "head" || part.kind === "archived") return true;
+  return reached === (part.kind === "rows" ? part.after : part.index);
 }
 
 /** Decodes a part. Only the first part is a head. Throws `BackupError`. */
@@ -177,7 +170,7 @@ function toRows([after, upTo, rows]: readonly unknown[]): Rows {
     last = entry.index;
   }
   if (last > toNatural(upTo)) throw new CodecError("a part has more rows than it says");
-  return { kind: "rows", after: toIndex(toNatural(after)), upTo: toIndex(toNatural(upTo)), entries };
+  return { kind: "rows", after: toRaftIndex(after), upTo: toRaftIndex(upTo), entries };
 }
 
 function toIntact(row: unknown): Entry {
@@ -192,7 +185,7 @@ function toEnd([index, at, fromSlot, untilSlot]: readonly unknown[]): End {
       "newer",
       "It has several Raft groups: use the version of Timberline that wrote it.",
     );
-  return { kind: "end", index: toIndex(toNatural(index)), at: toNatural(at) };
+  return { kind: "end", index: toRaftIndex(index), at: toNatural(at) };
 }
 
 /** A row that belongs to a log. */

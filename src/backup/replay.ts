@@ -40,10 +40,11 @@ export async function* stepsOf(
   const replay = new Replay(selection, options);
   do {
     const { taken } = replay;
-    replay.beginAgain();
+    replay.leftOut.clear();
     for await (const part of read()) for (const row of logRowsOf(part)) yield* replay.row(row);
-    if (replay.hasLeftOut && replay.taken === taken) throw new BackupError("damaged", "It lacks records.");
-  } while (replay.hasLeftOut);
+    if (replay.leftOut.size > 0 && replay.taken === taken)
+      throw new BackupError("damaged", "It lacks records.");
+  } while (replay.leftOut.size > 0);
   for (const target of selection.targets) yield* replay.reach(target);
   for (const target of selection.targets) yield* replay.finish(target);
 }
@@ -56,19 +57,11 @@ class Replay {
   /** How many batches were added to their logs. */
   taken = 0;
   /** For each log: the start of the first row that was left out in this pass over the backup. */
-  readonly #leftOut = new Map<LogId, Seq>();
+  readonly leftOut = new Map<LogId, Seq>();
 
   constructor({ sources }: Selection, options: ReplayOptions) {
     this.#sources = sources;
     this.#options = options;
-  }
-
-  beginAgain(): void {
-    this.#leftOut.clear();
-  }
-
-  get hasLeftOut(): boolean {
-    return this.#leftOut.size > 0;
   }
 
   *row({ index, log, entry }: LogRow): Generator<RestoreCommand> {
@@ -88,7 +81,7 @@ class Replay {
     // A batch without records matters only for its producer. The archive may have the same batch with its records.
     if (end <= this.#tailOf(target) || (records.length === 0 && (producer === null || inArchive))) return;
     if (!this.#mayReach(target, start)) {
-      this.#leftOut.set(id, toSeq(Math.min(start, this.#leftOut.get(id) ?? start)));
+      this.leftOut.set(id, toSeq(Math.min(start, this.leftOut.get(id) ?? start)));
       return;
     }
     yield* this.#begin(target, entry.timestamp);
@@ -107,7 +100,7 @@ class Replay {
   #mayReach(target: Target, to: Seq): boolean {
     const { log, state } = target;
     const tail = this.#tailOf(target);
-    const isGap = to <= (this.#leftOut.get(log.id) ?? to) && !isArchived(target, tail, to);
+    const isGap = to <= (this.leftOut.get(log.id) ?? to) && !isArchived(target, tail, to);
     const source = this.#tails.has(log.id) ? undefined : this.#sourceOf(target);
     return (to <= tail || isGap) && (source === undefined || this.#mayReach(source, state.start));
   }
