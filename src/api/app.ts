@@ -10,13 +10,13 @@ import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { logRequests } from "../http/request-log.ts";
 import { isStreamPath } from "../http/scope.ts";
 import { Admission } from "../routing/admission.ts";
+import { routesIn } from "../routing/lazy-routes.ts";
 import type { Api } from "../routing/visit.ts";
-import type { Route } from "./route.ts";
 
 const log = "/v1/logs/{log}";
 const cluster = "/v1/clusters/{cluster}";
 
-/** The routes, in the order of the document. Each has the name under which its module exports it, which is its `operationId`. */
+/** The routes, in the order of the document. */
 const modules = [
   routesIn(() => import("./logs/logs.ts"), "logs", {
     createLog: `put ${log}`,
@@ -76,26 +76,6 @@ const modules = [
   }),
 ];
 
-type Method = Parameters<Route>[2]["method"];
-
-/** Adds routes to an app, which imports their module at the first request. Logs and sessions are also below each cluster. */
-function routesIn<Name extends string>(
-  load: () => Promise<Record<NoInfer<Name>, Route>>,
-  tag: string,
-  places: Record<Name, `${Method} /${string}`>,
-): (app: LazyApp, api: Api) => void {
-  return (app, api) => {
-    for (const name in places) {
-      const [method, path] = places[name].split(" ") as [Method, string];
-      const place = { method, path, operationId: name, tags: [tag] };
-      // Hono serves a HEAD as a GET.
-      const served = method === "head" ? [] : [places[name]];
-      const isForEachCluster = /^\/v1\/(logs|sessions)/.test(path);
-      app.load(served, async (routes) => (await load())[name](routes, api, place), { isForEachCluster });
-    }
-  };
-}
-
 /** The native HTTP API. The Durable Streams API adds its routes to this app. */
 export function createApp(api: Api): LazyApp {
   const app = new LazyApp({ getPath: pathBelowMount, router: new FaceRouter() });
@@ -108,7 +88,6 @@ export function createApp(api: Api): LazyApp {
   };
   app.use(logRequests, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
   for (const addTo of modules) addTo(app, api);
-  app.load([], async (routes) => (await import("./logs/open-session.ts")).describeMessages(routes));
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
   app.onError((error, c) =>

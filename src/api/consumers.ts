@@ -18,6 +18,7 @@ import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../log/documents.ts";
 import { LEASE_MS_MAX } from "../log/limits.ts";
 import type { Consumer } from "../log/outcome.ts";
 import type { Document } from "../log/view.ts";
+import { json, noLog, noWrite, queryWith, route } from "../routing/api-route.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import {
   ask,
@@ -30,7 +31,6 @@ import {
   type Visit,
 } from "../routing/visit.ts";
 import type { DocumentsQuery } from "../transport/protocol.ts";
-import { json, noLog, noWrite, queryWith, route } from "./route.ts";
 
 /** The body that moves, leases or releases a consumer. */
 const consumerInput = z

@@ -28,7 +28,8 @@ export class Routes {
   at(method: string, path: string): Handler<AppEnv> {
     const handler = this.#handlers.get(`${method} ${path}`);
     if (handler === undefined) throw new Error(`no module serves ${method} ${path}`);
-    return handler;
+    const head = method === "get" ? this.#handlers.get(`head ${path}`) : undefined;
+    return head === undefined ? handler : (c, next) => (c.req.method === "HEAD" ? head : handler)(c, next);
   }
 }
 

@@ -12,7 +12,7 @@ import * as z from "./zod.ts";
 /** One operation of the OpenAPI document. */
 export interface Operation extends Omit<RouteConfig, "request"> {
   readonly params?: z.ZodObject;
-  readonly query?: z.ZodObject;
+  readonly query?: z.ZodObject | null;
   readonly headers?: z.ZodObject;
   /** A small JSON body. If the schema is optional, the body may be missing. */
   readonly body?: z.ZodType;
@@ -28,22 +28,19 @@ export interface Operation extends Omit<RouteConfig, "request"> {
 export function describe(routes: Routes, operation: Operation): void {
   routes.descriptions.push((document) => {
     document.registerPath(described(operation));
-    if (routes.isForEachCluster) document.registerPath(described(withCluster(operation)));
+    if (!routes.isForEachCluster) return;
+    // The document lists both forms, so generated clients have both.
+    const [path, operationId] = [inCluster(operation.path), `${operation.operationId}InCluster`];
+    document.registerPath(described({ ...operation, path, operationId }));
   });
-}
-
-/** An operation for `main`, in its form for any cluster. The document lists both forms, so generated clients have both. */
-function withCluster(operation: Operation): Operation {
-  const { path, operationId, params } = operation;
-  const named = z.object({ cluster: clusterName, ...params?.shape });
-  return { ...operation, path: inCluster(path), operationId: `${operationId}InCluster`, params: named };
 }
 
 function described(operation: Operation): RouteConfig {
   const { params, query, headers, body, content, allows, problems = [], ...config } = operation;
+  const cluster = config.path.includes("{cluster}") ? { cluster: clusterName } : {};
   const requestBody = body === undefined ? content : bodyContent(body);
   const request = {
-    ...(params && { params }),
+    params: z.object({ ...cluster, ...params?.shape }),
     ...(query && { query }),
     ...(headers && { headers }),
     ...(requestBody && { body: requestBody }),

@@ -3,9 +3,8 @@ import type { AppEnv } from "../http/env.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
-import type { Cluster } from "./cluster.ts";
 import { refusalProblem } from "./refusal.ts";
-import { type Api, type Consistency, found, renew, type Visit, waitWithin } from "./visit.ts";
+import { type Consistency, found, renew, type Visit, waitWithin } from "./visit.ts";
 import { type Call, callOf } from "./world.ts";
 
 /** How all pages of one request are read. */
@@ -44,8 +43,7 @@ const briefMs = 1_000;
  */
 export class PageReader {
   readonly #c: Context<AppEnv>;
-  readonly #api: Api;
-  readonly #cluster: Cluster;
+  readonly #at: Visit;
   readonly #log: string;
   readonly #options: ReadOptions;
   /** The committed index of the last page. A later page is never older, even if it comes from another node. */
@@ -58,18 +56,11 @@ export class PageReader {
   /** The bell that is open at `#end`. */
   #bell: Bell | null = null;
 
-  constructor(
-    c: Context<AppEnv>,
-    api: Api,
-    cluster: Cluster,
-    log: string,
-    options: ReadOptions,
-    openBell: OpenBell,
-  ) {
+  /** Each page has a call of its own, so the deadline of `at` does not count. */
+  constructor(c: Context<AppEnv>, at: Visit, log: string, options: ReadOptions, openBell: OpenBell) {
     this.#openBell = openBell;
     this.#c = c;
-    this.#api = api;
-    this.#cluster = cluster;
+    this.#at = at;
     this.#log = log;
     this.#options = options;
     this.#seenIndex = options.min_index;
@@ -108,7 +99,7 @@ export class PageReader {
 
   async #read(from: PageStart, waitMs: number, known: FoundPage | null): Promise<FoundPage> {
     const { timeout_ms, consistency, until } = this.#options;
-    const call = callOf(this.#c, this.#api.world, timeout_ms);
+    const call = callOf(this.#c, this.#at.api.world, timeout_ms);
     const first = known ?? (await this.#ask(call, from, 0, consistency));
     assertWithin(from, first.page, this.#log);
     await renew(this.#visit(call), this.#log, first.page.state, true);
@@ -122,7 +113,7 @@ export class PageReader {
 
   /** Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older. */
   async #wait(call: Call, empty: FoundPage, waitMs: number): Promise<FoundPage> {
-    const { world } = this.#api;
+    const { world } = this.#at.api;
     const { from: seq, timestamp } = empty.page;
     const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
     const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
@@ -141,7 +132,7 @@ export class PageReader {
   }
 
   #visit(call: Call): Visit {
-    return { api: this.#api, call: this.atSameNode(call), cluster: this.#cluster };
+    return { ...this.#at, call: this.atSameNode(call) };
   }
 
   /** Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `call`, or earlier. */
@@ -152,10 +143,10 @@ export class PageReader {
     consistency: Consistency["consistency"],
   ): Promise<FoundPage> {
     const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null } = this.#options;
-    const { world, router } = this.#api;
+    const { world, router } = this.#at.api;
     const minIndex = toIndex(this.#seenIndex);
     const asked = { kind: "page", name: this.#log, from, until, recordsMax, bytesMax } as const;
-    const answer = await router.query(this.atSameNode(call), this.#cluster, () => {
+    const answer = await router.query(this.atSameNode(call), this.#at.cluster, () => {
       const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
     });

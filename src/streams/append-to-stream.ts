@@ -1,18 +1,15 @@
-import type { Context } from "hono";
-import { authorize } from "../http/auth/auth.ts";
-import type { AppEnv } from "../http/env.ts";
 import { problemContent } from "../http/openapi.ts";
 import { producerHeaders, producerOf } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
-import { validatedHeaders } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { WRITER_SEQ_LENGTH_MAX } from "../log/limits.ts";
 import { appendCommand } from "../log/state.ts";
-import { type Api, carryOut } from "../routing/visit.ts";
+import { route } from "../routing/api-route.ts";
+import { carryOut } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
 import { contentTypeOf, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
-import { invalidHeader, type Route, streamName, visitStreams, writeRefusal } from "./request.ts";
+import { invalidHeader, streamParams, writeRefusal } from "./request.ts";
 
 const appendHeaders = z.object({
   "stream-seq": z
@@ -27,12 +24,13 @@ const appendHeaders = z.object({
 
 const progress = ["Stream-Next-Offset", "Stream-Closed", "Producer-Epoch", "Producer-Seq"] as const;
 
-export const appendRoute: Route = {
-  method: "post",
-  operationId: "appendToStream",
-  security: [{ bearer: ["append"] }],
+/** `POST`: appends, closes, or both at once (§5.2, §5.3). */
+export const appendToStream = route({
   summary: "Append to a stream, close it, or both at once",
   description: "All messages or none. Without a body it only closes the stream.",
+  allows: "append",
+  params: streamParams,
+  query: null,
   headers: appendHeaders,
   content: { content: messageDocs.given },
   responses: {
@@ -58,35 +56,30 @@ export const appendRoute: Route = {
       content: problemContent,
     },
   },
-};
-
-/** `POST`: appends, closes, or both at once (§5.2, §5.3). */
-export async function append(c: Context<AppEnv>, api: Api): Promise<Response> {
-  const name = streamName(c);
-  await authorize(c, "append", name);
-  const headers = validatedHeaders(c, appendHeaders);
-  const producer = producerOf(headers);
-  const body = await readMessages(c.req.raw);
-  const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
-  // An empty body has no type.
-  if (body.length === 0) {
-    if (!closes) throw new Problem("invalid-body", "The body is empty.");
-    const close = { kind: "close", name, producer } as const;
-    const { tail, state } = await carryOut(await visitStreams(c, api), close, writeRefusal);
-    return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
-  }
-  const contentType = contentTypeOf(c.req.raw.headers);
-  if (contentType === null) throw invalidHeader("Content-Type", "is needed with a body");
-  const batch = toBatch(toRecords(body, contentType));
-  if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
-  const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
-  const { call, cluster } = await visitStreams(c, api);
-  const outcome = await api.router.command(call, cluster, command);
-  const result = outcome.kind === "refused" ? outcome.refusal : outcome;
-  // A retry succeeds even if retention has removed the batch's records.
-  if ("reason" in result && result.reason !== "batch-trimmed") throw writeRefusal(result, name);
-  const { tail, closed, producerSeq } = result;
-  // The status tells a producer whether its batch was new.
-  const status = producer !== null && outcome.kind === "appended" && !outcome.duplicate ? 200 : 204;
-  return c.body(null, status, { ...endHeaders(tail, closed), ...progressHeaders(producer, producerSeq) });
-}
+  async handle({ c, api, params: { path: name }, headers, visit }) {
+    const producer = producerOf(headers);
+    const body = await readMessages(c.req.raw);
+    const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
+    // An empty body has no type.
+    if (body.length === 0) {
+      if (!closes) throw new Problem("invalid-body", "The body is empty.");
+      const close = { kind: "close", name, producer } as const;
+      const { tail, state } = await carryOut(await visit(), close, writeRefusal);
+      return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
+    }
+    const contentType = contentTypeOf(c.req.raw.headers);
+    if (contentType === null) throw invalidHeader("Content-Type", "is needed with a body");
+    const batch = toBatch(toRecords(body, contentType));
+    if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
+    const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
+    const { call, cluster } = await visit();
+    const outcome = await api.router.command(call, cluster, command);
+    const result = outcome.kind === "refused" ? outcome.refusal : outcome;
+    // A retry succeeds even if retention has removed the batch's records.
+    if ("reason" in result && result.reason !== "batch-trimmed") throw writeRefusal(result, name);
+    const { tail, closed, producerSeq } = result;
+    // The status tells a producer whether its batch was new.
+    const status = producer !== null && outcome.kind === "appended" && !outcome.duplicate ? 200 : 204;
+    return c.body(null, status, { ...endHeaders(tail, closed), ...progressHeaders(producer, producerSeq) });
+  },
+});

@@ -1,30 +1,22 @@
-import type { Context } from "hono";
-import { assertMayFork, authorize } from "../http/auth/auth.ts";
-import { type AppEnv, prefixOf } from "../http/env.ts";
+import { assertMayFork } from "../http/auth/auth.ts";
+import { prefixOf } from "../http/env.ts";
 import { problemContent } from "../http/openapi.ts";
 import { naturalParameter } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { bytesRecord } from "../http/records-in/record-input.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
-import { validatedHeaders } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../log/limits.ts";
 import type { LogRecord } from "../log/records.ts";
 import { createCommand, plainSettings } from "../log/state.ts";
 import type { CreateCommand, LogState } from "../log/types.ts";
-import { type Api, ask, carryOut, newest, type Visit } from "../routing/visit.ts";
+import { route } from "../routing/api-route.ts";
+import { ask, carryOut, newest, type Visit } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, parseOffset } from "./headers.ts";
 import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
-import {
-  creationRefusal,
-  invalidHeader,
-  type Route,
-  sourceName,
-  streamName,
-  visitStreams,
-} from "./request.ts";
+import { creationRefusal, invalidHeader, sourceName, streamParams } from "./request.ts";
 
 const offset = z.string().transform((token, context) => {
   const place = parseOffset(token);
@@ -60,13 +52,14 @@ type CreateHeaders = z.infer<typeof createHeaders>;
 
 const end = ["Stream-Next-Offset", "Stream-Closed"] as const;
 
-export const createRoute: Route = {
-  method: "put",
-  operationId: "createStream",
-  security: [{ bearer: ["admin"] }],
+/** `PUT`: creates a stream, or a fork of one, unless it exists with these settings (§4.2, §5.1). */
+export const createStream = route({
   summary: "Create a stream, or a fork of one",
   description:
     "Idempotent. The stream begins with the body, and keeps the body's type. The default type is `application/octet-stream`; a fork takes the type of its source.",
+  allows: "admin",
+  params: streamParams,
+  query: null,
   headers: createHeaders,
   content: { content: messageDocs.given },
   responses: {
@@ -78,37 +71,46 @@ export const createRoute: Route = {
       content: problemContent,
     },
   },
-};
+  async handle({ c, params: { path: name }, headers, grant, visit }) {
+    const expiry = expiryOf(headers);
+    const wish = forkWishOf(headers, (path) => sourceName(c, path));
+    const given = contentTypeOf(c.req.raw.headers);
+    if (wish !== null) assertMayFork(c, grant, wish.sourceName);
+    const body = await readMessages(c.req.raw);
+    const at = await visit();
+    // If a fork has no source, the leader reports that.
+    const source = given === null && wish !== null ? await stateOf(at, wish.sourceName) : null;
+    const contentType = given ?? (wish === null ? DEFAULT_TYPE : (source?.contentType ?? null));
+    const records = toRecords(body, contentType);
+    const { fork, first } = wish === null ? { fork: null, first: [] } : await forked(at, contentType, wish);
+    const settings = { ...plainSettings, ...expiry, contentType };
+    const { "stream-closed": closed } = headers;
+    const batch = toBatch([...first, ...records]);
+    const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
+    const { fresh, tail, state } = await carryOut(at, command, creationRefusal).catch((error: unknown) =>
+      explainExisting(at, command, error),
+    );
+    return c.body(null, fresh ? 201 : 200, {
+      ...endHeaders(tail, state.closed),
+      "Content-Type": state.contentType ?? DEFAULT_TYPE,
+      ...(fresh ? { Location: new URL(prefixOf(c.env) + c.req.path, c.req.url).href } : {}),
+    });
+  },
+});
 
-/** `PUT`: creates a stream, or a fork of one, unless it exists with these settings (§4.2, §5.1). */
-export async function create(c: Context<AppEnv>, api: Api): Promise<Response> {
-  const name = streamName(c);
-  const grant = await authorize(c, "admin", name);
-  const headers = validatedHeaders(c, createHeaders);
-  const expiry = expiryOf(headers);
-  const wish = forkWishOf(headers, (path) => sourceName(c, path));
-  const given = contentTypeOf(c.req.raw.headers);
-  if (wish !== null) assertMayFork(c, grant, wish.sourceName);
-  const body = await readMessages(c.req.raw);
-  const visit = await visitStreams(c, api);
-  // If a fork has no source, the leader reports that.
-  const source = given === null && wish !== null ? await stateOf(visit, wish.sourceName) : null;
-  const contentType = given ?? (wish === null ? DEFAULT_TYPE : (source?.contentType ?? null));
-  const records = toRecords(body, contentType);
-  const { fork, first } = wish === null ? { fork: null, first: [] } : await forked(visit, contentType, wish);
-  const settings = { ...plainSettings, ...expiry, contentType };
-  const { "stream-closed": closed } = headers;
-  const batch = toBatch([...first, ...records]);
-  const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
-  const { fresh, tail, state } = await carryOut(visit, command, creationRefusal).catch((error: unknown) =>
-    explainExisting(visit, command, error),
-  );
-  return c.body(null, fresh ? 201 : 200, {
-    ...endHeaders(tail, state.closed),
-    "Content-Type": state.contentType ?? DEFAULT_TYPE,
-    ...(fresh ? { Location: new URL(prefixOf(c.env) + c.req.path, c.req.url).href } : {}),
-  });
-}
+/** `DELETE` (§5.4). */
+export const deleteStream = route({
+  summary: "Delete a stream and its messages",
+  description: "Its forks keep the messages that they share with it.",
+  allows: "admin",
+  params: streamParams,
+  query: null,
+  responses: { 204: { description: "The stream is deleted." } },
+  async handle({ c, params, visit }) {
+    await carryOut(await visit(), { kind: "delete", name: params.path });
+    return c.body(null, 204);
+  },
+});
 
 /** When the stream expires. Throws the problem `invalid-request` if both headers are given. */
 export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | "expiresAt"> {

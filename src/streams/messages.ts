@@ -18,6 +18,7 @@ import { JSON_TYPE } from "../log/decide-append.ts";
 import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../log/limits.ts";
 import { encodeRecords, type LogRecord } from "../log/records.ts";
 import type { Batch } from "../log/types.ts";
+import { binary } from "../routing/api-route.ts";
 import { invalidHeader } from "./request.ts";
 
 /** The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry. */
@@ -91,7 +92,7 @@ export function contentTypeOf(headers: Headers): string | null {
 /** The content of a body (§9): JSON of this schema, or bytes. */
 const bodyOf = (schema: z.ZodType, ofJson: string, ofBytes: string) => ({
   "application/json": { schema: schema.openapi({ description: ofJson, example: [{ id: 1 }] }) },
-  "*/*": { schema: { type: "string" as const, format: "binary", description: ofBytes } },
+  "*/*": binary(ofBytes),
 });
 
 /** Messages in the bodies of requests and answers. */

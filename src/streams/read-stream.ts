@@ -4,19 +4,23 @@ import { credentialOfFollower } from "../http/auth/credential.ts";
 import type { AppEnv } from "../http/env.ts";
 import { accessTokenQuery, naturalParameter } from "../http/parameters.ts";
 import { paidBody } from "../http/payer.ts";
+import { header } from "../http/records-out/page-header-docs.ts";
 import { readHeaders } from "../http/records-out/read-parameters.ts";
-import { invalidRequest, queryOf, validated } from "../http/validation.ts";
+import { invalidRequest } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
-import type { LogState } from "../log/types.ts";
-import { type Api, describeLog } from "../routing/visit.ts";
+import { route } from "../routing/api-route.ts";
+import { PageReader } from "../routing/page-reader.ts";
+import { describeLog, newest } from "../routing/visit.ts";
+import { openBell } from "../sessions/open-socket.ts";
 import type { Page } from "../transport/protocol.ts";
-import { headersTold, text } from "./header-docs.ts";
+import { headersTold } from "./header-docs.ts";
 import { endHeaders, parseOffset } from "./headers.ts";
 import { CURSOR_MAX, type Live, longPoll, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
-import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start, streamReader } from "./reader.ts";
-import { linearizable, type Route, streamName, visitStreams } from "./request.ts";
+import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start } from "./reader.ts";
+import { REQUEST_TIMEOUT_MS, streamParams } from "./request.ts";
+import { controlOutput } from "./sse-events.ts";
 
 const beginning: Start = { from: { at: "earliest" }, byte: 0 };
 
@@ -43,11 +47,16 @@ const readQuery = z.object({
 
 const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
 
-export const readRoute: Route = {
-  method: "get",
-  operationId: "readStream",
-  security: [{ bearer: ["read"] }],
+/** The limits of a page: records, and their encoded bytes, in whole batches. */
+const pages = { ...newest, timeout_ms: REQUEST_TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
+
+/** `GET`: reads current or new messages (§5.6 to §5.8). */
+export const readStream = route({
   summary: "Read a stream, or follow it",
+  allows: (c) =>
+    authorize(c, "read", c.req.param("path") ?? "", credentialOfFollower(c, c.req.query("live") === "sse")),
+  security: [{ bearer: ["read"] }],
+  params: streamParams,
   query: readQuery,
   headers: readHeaders.pick({ "if-none-match": true }),
   responses: {
@@ -55,7 +64,7 @@ export const readRoute: Route = {
       description: "The current messages, or the next ones.",
       headers: {
         ...headersTold(...place, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
-        "Cache-Control": text("How long it may be cached."),
+        "Cache-Control": header("string", "How long it may be cached."),
       },
       content: {
         ...messageDocs.taken,
@@ -73,25 +82,20 @@ export const readRoute: Route = {
     },
     304: { description: "The cached answer is still valid.", headers: headersTold(...place, "ETag") },
   },
-};
-
-/** `GET`: reads current or new messages (§5.6 to §5.8), and `HEAD`. */
-export async function read(c: Context<AppEnv>, api: Api): Promise<Response> {
-  if (c.req.method === "HEAD") return head(c, api);
-  const name = streamName(c);
-  const credential = credentialOfFollower(c, c.req.query("live") === "sse");
-  const { expiresAt } = await authorize(c, "read", name, credential);
-  const { offset: given, live, cursor = null } = validated(readQuery, "query", queryOf(c));
-  if (live !== undefined && given === undefined) {
-    throw invalidRequest("query", [{ path: ["offset"], message: "is needed with live" }]);
-  }
-  const start = given ?? beginning;
-  const reader = await streamReader(c, api, name);
-  const first = await firstPage(reader, start);
-  if (live === undefined) return catchUp(c, first, start);
-  const request: Live = { first, start, cursor, reader, world: api.world, expiresAt };
-  return live === "sse" ? serverSentEvents(c, request) : longPoll(c, request);
-}
+  schemas: { StreamControl: controlOutput },
+  async handle({ c, api: { world }, params, query, grant: { expiresAt }, visit }) {
+    const { offset: given, live, cursor = null } = query;
+    if (live !== undefined && given === undefined) {
+      throw invalidRequest("query", [{ path: ["offset"], message: "is needed with live" }]);
+    }
+    const start = given ?? beginning;
+    const reader = new PageReader(c, await visit(), params.path, pages, openBell);
+    const first = await firstPage(reader, start);
+    if (live === undefined) return catchUp(c, first, start);
+    const request: Live = { first, start, cursor, reader, world, expiresAt };
+    return live === "sse" ? serverSentEvents(c, request) : longPoll(c, request);
+  },
+});
 
 function catchUp(c: Context<AppEnv>, page: Page, start: Start): Response {
   const headers = { ...pageHeaders(page), ...cacheHeaders(c, page, start, "no-cache") };
@@ -101,36 +105,26 @@ function catchUp(c: Context<AppEnv>, page: Page, start: Start): Response {
   return c.body(paidBody(c.req.raw, body), 200, headers);
 }
 
-export const headRoute: Route = {
-  method: "head",
-  operationId: "headStream",
-  security: [{ bearer: ["read"] }],
+/** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time to live. */
+export const headStream = route({
   summary: "A stream's end, type and expiry, in headers",
+  allows: "read",
+  params: streamParams,
+  query: null,
   responses: {
     200: {
       description: "The stream.",
       headers: headersTold("Stream-Next-Offset", "Stream-Closed", "Stream-TTL", "Stream-Expires-At"),
     },
   },
-};
-
-/** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time to live. */
-async function head(c: Context<AppEnv>, api: Api): Promise<Response> {
-  const name = streamName(c);
-  await authorize(c, "read", name);
-  const { log } = await describeLog(await visitStreams(c, api), name, linearizable, false);
-  const { tail, state } = log;
-  return c.body(null, 200, {
-    ...endHeaders(tail, state.closed),
-    ...expiryHeaders(state),
-    "Content-Type": state.contentType ?? DEFAULT_TYPE,
-    "Cache-Control": "no-store",
-  });
-}
-
-function expiryHeaders({ ttlSeconds, expiresAt }: LogState): Record<string, string> {
-  return {
-    ...(ttlSeconds === null ? {} : { "Stream-TTL": String(ttlSeconds) }),
-    ...(expiresAt === null ? {} : { "Stream-Expires-At": new Date(expiresAt).toISOString() }),
-  };
-}
+  async handle({ c, params, visit }) {
+    const { tail, state } = (await describeLog(await visit(), params.path, newest, false)).log;
+    return c.body(null, 200, {
+      ...endHeaders(tail, state.closed),
+      ...(state.ttlSeconds !== null && { "Stream-TTL": String(state.ttlSeconds) }),
+      ...(state.expiresAt !== null && { "Stream-Expires-At": new Date(state.expiresAt).toISOString() }),
+      "Content-Type": state.contentType ?? DEFAULT_TYPE,
+      "Cache-Control": "no-store",
+    });
+  },
+});

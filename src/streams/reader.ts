@@ -1,27 +1,15 @@
 import type { Context } from "hono";
-import { type AppEnv, isOpen } from "../http/env.ts";
+import { isOpen } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
 import { entityTags } from "../http/records-out/page-response.ts";
 import { invalidRequest } from "../http/validation.ts";
-import { PageReader } from "../routing/page-reader.ts";
-import type { Api } from "../routing/visit.ts";
-import { openBell } from "../sessions/open-socket.ts";
+import type { PageReader } from "../routing/page-reader.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import { endHeaders } from "./headers.ts";
 import { DEFAULT_TYPE, kindOf } from "./messages.ts";
 import { tellableLength } from "./page-content.ts";
-import { linearizable, visitStreams } from "./request.ts";
-
-/** The limits of a page: records, and their encoded bytes, in whole batches. */
-const limits = { limit: 100_000, max_bytes: 1_048_576 };
-
-/** Reads pages of one stream. Throws the problem `cluster-not-found`. */
-export async function streamReader(c: Context<AppEnv>, api: Api, name: string): Promise<PageReader> {
-  const { cluster } = await visitStreams(c, api);
-  return new PageReader(c, api, cluster, name, { ...linearizable, ...limits }, openBell);
-}
 
 /** Where a read begins. */
 export interface Start {

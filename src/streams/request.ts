@@ -1,52 +1,47 @@
 import type { Context } from "hono";
 import { tryDecodeURIComponent } from "hono/utils/url";
 import { type AppEnv, prefixOf } from "../http/env.ts";
-import { clusterName, logName } from "../http/parameters.ts";
+import { logName, TIMEOUT_MS } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
-import type { Operation } from "../http/route.ts";
+import { describe } from "../http/route.ts";
 import { clusterNameIn, MAIN } from "../http/scope.ts";
-import { invalidRequest, validated } from "../http/validation.ts";
+import { invalidRequest } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import type { Refusal } from "../log/outcome.ts";
+import type { Route } from "../routing/api-route.ts";
 import { refusalProblem } from "../routing/refusal.ts";
-import { type Api, newest, type Visit, visit } from "../routing/visit.ts";
+import { type Api, type Visit, visit } from "../routing/visit.ts";
+import { preflightHeaderDocs } from "./header-docs.ts";
 import { endHeaders } from "./headers.ts";
 
 /** How long a request may take, ms, without its wait. */
-export const REQUEST_TIMEOUT_MS = 10_000;
-
-/** A read of a stream sees every write that was acknowledged before. */
-export const linearizable = { timeout_ms: REQUEST_TIMEOUT_MS, ...newest } as const;
+export const REQUEST_TIMEOUT_MS = TIMEOUT_MS;
 
 /** Finds the cluster of a request. Throws the problem `cluster-not-found`. */
 export function visitStreams(c: Context<AppEnv>, api: Api): Promise<Visit> {
   return visit(c, api, REQUEST_TIMEOUT_MS);
 }
 
-/** An operation on a stream, for the OpenAPI document. All have the same path. */
-export type Route = Omit<Operation, "path">;
-
-/** The first segment of the control API's paths, which are not streams (§6). */
-const RESERVED_SEGMENT = "__ds";
-
-/** Path parameters of a stream. */
-export const streamParams = {
+/** The path parameters of a route for one stream. */
+export const streamParams = z.object({
   path: logName.openapi({
     description: "The stream's path: a log's name. A slash in it is written / or %2F.",
     example: "orders/eu",
   }),
-};
+});
 
-const params = z.object({ ...streamParams, cluster: clusterName.optional() });
+/** Documents the answer to a preflight, for all paths below a stream root. */
+export const preflightStream: Route = (routes, _api, place) =>
+  describe(routes, {
+    ...place,
+    summary: "What a page of another origin may do",
+    description: "Open to all, unless `CORS_ORIGINS` names origins. Needs no token.",
+    security: [],
+    params: streamParams,
+    responses: { 204: { description: "The answer (Fetch Standard, CORS).", headers: preflightHeaderDocs } },
+  });
+
 const streamPath = /^\/v1(?:\/clusters\/([^/]+))?\/stream\/(.+)$/;
-
-/** The log in a request's path. Throws the problems `route-not-found` and `invalid-request`. */
-export function streamName(c: Context<AppEnv>): string {
-  const { path = "", cluster } = c.req.param();
-  if (path.split("/", 1)[0] === RESERVED_SEGMENT)
-    throw new Problem("route-not-found", `There is no ${prefixOf(c.env)}${c.req.path}.`);
-  return validated(params, "path", { path, cluster }).path;
-}
 
 /** The log in `Stream-Forked-From`, the path of a stream of the same cluster. Throws `invalid-request`. */
 export function sourceName(c: Context<AppEnv>, header: string): string {

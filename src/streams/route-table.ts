@@ -1,16 +1,11 @@
 import type { MiddlewareHandler } from "hono";
-import {
-  allMethods,
-  crossOrigin,
-  type OpenFace,
-  problemHeaders,
-  requestHeaders,
-} from "../http/browsers/cross-origin.ts";
+import { crossOrigin, type OpenFace, problemHeaders, requestHeaders } from "../http/browsers/cross-origin.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
 import type { LazyApp } from "../http/lazy-app.ts";
 import type { ProblemOutput } from "../http/openapi.ts";
 import { Problem } from "../http/problem.ts";
 import { routingPaths, streamPaths } from "../http/scope.ts";
+import { routesIn } from "../routing/lazy-routes.ts";
 import type { Api } from "../routing/visit.ts";
 import { headerDocs } from "./header-docs.ts";
 import { problemCode } from "./subscriptions/refusal.ts";
@@ -19,7 +14,17 @@ const stream = "/v1/stream/{path}";
 const subscriptions = "/v1/stream/__ds/subscriptions";
 const subscription = `${subscriptions}/{id}`;
 
-const servedOfStreams = [`get ${stream}`, `put ${stream}`, `post ${stream}`, `delete ${stream}`];
+/** The routes of a stream, in the order of the document. */
+const modules = [
+  routesIn(() => import("./read-stream.ts"), "streams", {
+    readStream: `get ${stream}`,
+    headStream: `head ${stream}`,
+  }),
+  routesIn(() => import("./create-stream.ts"), "streams", { createStream: `put ${stream}` }),
+  routesIn(() => import("./append-to-stream.ts"), "streams", { appendToStream: `post ${stream}` }),
+  routesIn(() => import("./create-stream.ts"), "streams", { deleteStream: `delete ${stream}` }),
+  routesIn(() => import("./request.ts"), "streams", { preflightStream: `options ${stream}` }),
+];
 
 const servedOfSubscriptions = [
   "get /v1/stream/__ds/jwks.json",
@@ -58,19 +63,11 @@ export function streamRoutes(app: LazyApp, api: Api): void {
       (await import("./subscriptions/subscription-routes.ts")).subscriptionRoutes(routes, api),
     { isForEachCluster: true },
   );
-  app.on("ALL", reserved, (c) => {
+  // A slash in a path may also be written %2F.
+  app.on("ALL", [...reserved, ...routingPaths("/v1/stream/:reserved{__ds%2[Ff].*}")], (c) => {
     throw new Problem("route-not-found", `There is no ${c.req.method} ${prefixOf(c.env)}${c.req.path}.`);
   });
-  app.load(
-    servedOfStreams,
-    async (routes) => (await import("./stream-routes.ts")).streamRoutes(routes, api),
-    { isForEachCluster: true },
-  );
-  app.on("ALL", routingPaths(stream), (c) => {
-    const allow = allMethods.join(", ");
-    const detail = `${prefixOf(c.env)}${c.req.path} takes ${allow}.`;
-    throw new Problem("method-not-allowed", detail, { headers: { Allow: allow } });
-  });
+  for (const addTo of modules) addTo(app, api);
 }
 
 /** The protocol allows all pages, unless the operator names origins. */
@@ -95,18 +92,10 @@ const streamsFace: OpenFace = {
  */
 const protocolErrors: MiddlewareHandler<AppEnv> = async (c, next) => {
   await next();
-  const { res: response } = c;
-  if (response.headers.get("Content-Type") !== "application/problem+json") return;
-  const {
-    type,
-    detail: message,
-    title: _title,
-    status: _status,
-    ...members
-  } = await response.json<ProblemOutput>();
+  const { headers, status } = c.res;
+  if (headers.get("Content-Type") !== "application/problem+json") return;
+  const { type, detail: message, title: _, status: __, ...members } = await c.res.json<ProblemOutput>();
   const code = problemCode(type.slice(type.lastIndexOf("/") + 1));
-  const headers = new Headers(response.headers);
-  headers.set("Content-Type", "application/json");
-  const body = JSON.stringify({ error: { code, message, ...members } });
-  c.res = new Response(body, { status: response.status, headers });
+  c.res = new Response(JSON.stringify({ error: { code, message, ...members } }), { status, headers });
+  c.header("Content-Type", "application/json");
 };

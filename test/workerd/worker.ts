@@ -12,7 +12,9 @@ import worker from "../../src/worker.ts";
 
 // They are loaded at their first use, but the test runner may need longer for that than a request waits.
 import "../../src/sessions/sockets.ts";
-import "../../src/streams/stream-routes.ts";
+import "../../src/streams/append-to-stream.ts";
+import "../../src/streams/create-stream.ts";
+import "../../src/streams/read-stream.ts";
 import "../../src/streams/subscriptions/subscription-routes.ts";
 
 /** An object with nothing but its storage. */

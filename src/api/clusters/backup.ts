@@ -9,9 +9,9 @@ import { isRefused } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
+import { binary, queryWith, route } from "../../routing/api-route.ts";
 import { ask, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
-import { binary, queryWith, route } from "../route.ts";
 
 const backupType = "application/vnd.timberline.backup";
 

@@ -1,6 +1,7 @@
 import { Problem } from "../../http/problem.ts";
 import { clusterNameIn, MAIN } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
+import { json, queryWith, route } from "../../routing/api-route.ts";
 import { bootstrap, clusterExists } from "../../routing/bootstrap.ts";
 import {
   type Cluster,
@@ -15,7 +16,6 @@ import { unlisted } from "../../routing/directory.ts";
 import { regions } from "../../routing/regions.ts";
 import type { Api } from "../../routing/visit.ts";
 import { type Call, callOf } from "../../routing/world.ts";
-import { json, queryWith, route } from "../route.ts";
 
 export const clusterOutput = z
   .object({

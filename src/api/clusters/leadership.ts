@@ -6,12 +6,12 @@ import { MAIN } from "../../http/scope.ts";
 import { validated } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
+import { json, type Route, route } from "../../routing/api-route.ts";
 import { membersFound, statusOf } from "../../routing/bootstrap.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { ask, leftMs, newest, type Visit, visit } from "../../routing/visit.ts";
 import type { Status } from "../../transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../transport/time.ts";
-import { json, type Route, route } from "../route.ts";
 import { surveyCluster } from "./status.ts";
 
 /** The pause between two checks for the new leader, ms. */

@@ -4,6 +4,7 @@ import * as z from "../../http/zod.ts";
 import { type Configuration, isMember } from "../../raft/configuration.ts";
 import type { MembersChange } from "../../raft/membership.ts";
 import { type NodeId, toIndex } from "../../raft/types.ts";
+import { json, queryWith, route } from "../../routing/api-route.ts";
 import { leaveSigns, reachingAll, startPrepared } from "../../routing/bootstrap.ts";
 import { type Cluster, NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
@@ -11,7 +12,6 @@ import { regions } from "../../routing/regions.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import type { MembersAnswer, MembersRefused } from "../../transport/protocol.ts";
-import { json, queryWith, route } from "../route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
 const placeInput = z.strictObject({ region: z.enum(regions) });

@@ -3,6 +3,7 @@ import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
+import { json, route } from "../../routing/api-route.ts";
 import { limitReached, withLimit } from "../../routing/attempts.ts";
 import { leaveSigns, survey } from "../../routing/bootstrap.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
@@ -10,7 +11,6 @@ import { nodeNotFound } from "../../routing/refusal.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import type { Failure, RecoverRefused } from "../../transport/protocol.ts";
-import { json, route } from "../route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
 /** During a change of members, a cluster has both its old and its new members. */

@@ -18,9 +18,9 @@ import { isRefused } from "../../log/outcome.ts";
 import { CodecError, unpack } from "../../log/packed.ts";
 import { BatchReader } from "../../log/records.ts";
 import { type RestoreCommand, toSeq } from "../../log/types.ts";
+import { binary, route } from "../../routing/api-route.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { binary, route } from "../route.ts";
 
 /** `POST …/clusters/{cluster}/restore`. */
 export const restoreLogs = route({

@@ -1,6 +1,7 @@
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { partOf } from "../../raft/configuration.ts";
+import { json, route } from "../../routing/api-route.ts";
 import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
@@ -8,7 +9,6 @@ import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
 import type { PeerStatus, Status } from "../../transport/status.ts";
-import { json, route } from "../route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
 /** How long the answer about subscriptions may take, ms. */

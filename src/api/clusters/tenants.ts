@@ -5,6 +5,7 @@ import * as z from "../../http/zod.ts";
 import { decodeLimits, encodeLimits, hasLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";
 import { createCommand } from "../../log/state.ts";
+import { json, queryWith, route } from "../../routing/api-route.ts";
 import {
   ask,
   carryOut,
@@ -16,7 +17,6 @@ import {
 } from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
 import type { TenantMeasures } from "../../transport/status.ts";
-import { json, queryWith, route } from "../route.ts";
 import { surveyCluster } from "./status.ts";
 
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */

@@ -12,8 +12,8 @@ import { appendedJson, appendOutput } from "../../http/records-out/schemas.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { appendCommand } from "../../log/state.ts";
+import { binary, json, noWrite, queryWith, route } from "../../routing/api-route.ts";
 import { carryOut } from "../../routing/visit.ts";
-import { binary, json, noWrite, queryWith, route } from "../route.ts";
 
 const appendQuery = queryWith({
   expected_seq: naturalParameter().optional().describe("Append only if this is the log's tail."),

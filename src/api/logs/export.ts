@@ -7,10 +7,10 @@ import { recordOutput } from "../../http/records-out/schemas.ts";
 import * as z from "../../http/zod.ts";
 import { concat } from "../../log/bytes.ts";
 import { toSeq } from "../../log/types.ts";
+import { noLog, queryWith, route } from "../../routing/api-route.ts";
 import { assertWithin } from "../../routing/page-reader.ts";
 import { ask, found, newest } from "../../routing/visit.ts";
 import type { Exported, ExportedBatch } from "../../transport/protocol.ts";
-import { noLog, queryWith, route } from "../route.ts";
 
 const pageBytesMax = 1_048_576;
 

@@ -23,6 +23,7 @@ import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";
 import type { Created } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";
+import { json, noLog, noWrite, type Route, route } from "../../routing/api-route.ts";
 import {
   ask,
   carryOut,
@@ -32,7 +33,6 @@ import {
   type Visit,
 } from "../../routing/visit.ts";
 import type { Description, Logs, LogsQuery } from "../../transport/protocol.ts";
-import { json, noLog, noWrite, type Route, route } from "../route.ts";
 import {
   createdOutput,
   type LogInput,

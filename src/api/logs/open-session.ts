@@ -2,17 +2,16 @@ import type { Context } from "hono";
 import { assertAllowed, authenticate, type Grant } from "../../http/auth/auth.ts";
 import { credentialOfFollower, isUpgrade } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
 import { accessTokenQuery, logName } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
+import { route } from "../../routing/api-route.ts";
 import { ask, notOlderThan } from "../../routing/visit.ts";
 import { clientMessage } from "../../sessions/input.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../sessions/open-socket.ts";
 import { serverMessage } from "../../sessions/output.ts";
-import { route } from "../route.ts";
 import { messageDocs } from "./follow.ts";
 
 /** A cluster is one Raft group, so every log leads to the same nodes. Clients name a log in case that changes (decision 23). */
@@ -30,6 +29,7 @@ export const openSession = route({
   problems: ["upgrade-required"],
   query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
   responses: { 101: { description: "The session has begun." } },
+  schemas: { SessionClientMessage: clientMessage, SessionServerMessage: serverMessage },
   async handle({ c, grant, visit }) {
     if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
     const protocol = protocolOf(c);
@@ -47,12 +47,4 @@ async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   assertAllowed(grant, action, clusterNameIn(c), grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
   throw new Problem("forbidden", "No log's name begins with the token's prefix.");
-}
-
-/** Adds the messages of a session to the document's schemas, because no operation has them. */
-export function describeMessages(routes: Routes): void {
-  routes.descriptions.push((document) => {
-    document.register("SessionClientMessage", clientMessage);
-    document.register("SessionServerMessage", serverMessage);
-  });
 }

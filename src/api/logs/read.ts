@@ -23,10 +23,10 @@ import {
 import { recordOutput } from "../../http/records-out/schemas.ts";
 import { invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
+import { binary, noLog, route } from "../../routing/api-route.ts";
 import { PageReader } from "../../routing/page-reader.ts";
 import { describeLog, type Freshness, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { openBell } from "../../sessions/open-socket.ts";
-import { binary, noLog, route } from "../route.ts";
 import { followByEvents, followBySocket, messageDocs } from "./follow.ts";
 
 /** The default number of records in a page. */
@@ -98,7 +98,7 @@ export const readRecords = route({
     const at = await visit();
     const max_bytes = query.max_bytes ?? PAGE_BYTES_DEFAULT;
     const options = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
-    const reader = new PageReader(c, api, at.cluster, log, options, openBell);
+    const reader = new PageReader(c, at, log, options, openBell);
     if (format === "socket" || format === "events") {
       const followed = { c, at, log, reader, query, expiresAt };
       return format === "socket" ? followBySocket(followed) : followByEvents(followed);
@@ -111,7 +111,7 @@ export const readRecords = route({
     if (format === "raw" || limit <= PAGE_RECORDS_MAX) return pageResponse(c.req.raw, wanted, page, index);
     // All records of the long page are committed, so no replica needs to ask the leader again.
     const rest = { ...options, until: wholePage(wanted, page).next, ...notOlderThan(index) };
-    const later = new PageReader(c, api, at.cluster, log, rest, openBell);
+    const later = new PageReader(c, at, log, rest, openBell);
     return longResponse(c.req.raw, { ...wanted, format }, { page, index }, (seq) => later.follow(seq, 0));
   },
 });

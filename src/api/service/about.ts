@@ -7,10 +7,10 @@ import { isProblemName, type ProblemName, problemTable } from "../../http/proble
 import * as z from "../../http/zod.ts";
 import { reachedByMajority } from "../../raft/progress.ts";
 import type { NodeId } from "../../raft/types.ts";
+import { json, route } from "../../routing/api-route.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import type { Api } from "../../routing/visit.ts";
 import { surveyCluster } from "../clusters/status.ts";
-import { json, route } from "../route.ts";
 
 /** The version of package.json. A test compares them. */
 const version = "1.0.0-rc.1";

@@ -2,6 +2,7 @@ import { logName, logPrefix, naturalParameter } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
+import { route } from "../../routing/api-route.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
 import {
@@ -15,7 +16,6 @@ import {
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
 import { membersSeen, surveyCluster } from "../clusters/status.ts";
-import { route } from "../route.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
 /** The time limit for subscriptions, consumers and tenants once the members have answered, ms. */

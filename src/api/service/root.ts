@@ -4,7 +4,7 @@ import { files, script, style } from "#page";
 import { prefixOf } from "../../http/env.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
-import { route } from "../route.ts";
+import { route } from "../../routing/api-route.ts";
 
 /** Links for people and programs, below the prefix of the app. */
 const links = {

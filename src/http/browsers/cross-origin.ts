@@ -77,7 +77,7 @@ export function crossOrigin(app: Hono<AppEnv>, face: OpenFace): MiddlewareHandle
 const methods = ["GET", "PUT", "POST", "DELETE"];
 
 /** All methods of all routes. A `HEAD` is served as a `GET`. */
-export const allMethods: readonly string[] = withHead(methods);
+const allMethods: readonly string[] = withHead(methods);
 
 /** The methods of the routes of a path; none if it has no route. */
 export function methodsAt(app: Hono<AppEnv>, path: string): readonly string[] {

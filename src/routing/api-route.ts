@@ -11,9 +11,9 @@ import { Problem } from "../http/problem.ts";
 import { describe, type Operation } from "../http/route.ts";
 import { invalidBody, queryOf, validated, validatedHeaders } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
-import { type Api, type Visit, visit } from "../routing/visit.ts";
+import { type Api, type Visit, visit } from "./visit.ts";
 
-/** A route of the native API. It adds itself to the app, at the place that the table in `app.ts` gives it. */
+/** A route of either API. It adds itself to the app, at the place that its table gives it: see `routesIn`. */
 export type Route = (
   routes: Routes,
   api: Api,
@@ -25,12 +25,14 @@ interface Definition<Params, Query, Headers, Body>
   extends Pick<Operation, "summary" | "description" | "allows" | "security" | "problems" | "content"> {
   /** The parameters in the path, except `cluster`. */
   readonly params?: Params;
-  /** By default `timeout_ms`, or nothing if the route needs no token. */
+  /** By default `timeout_ms`, or nothing if the route needs no token. Null: the query is ignored. */
   readonly query?: Query;
   readonly headers?: Headers;
   readonly body?: Body;
   /** The answers that are not problems. */
   readonly responses: Operation["responses"];
+  /** Schemas for the document that only a description refers to, by name. */
+  readonly schemas?: Readonly<Record<string, z.ZodType>>;
   /** Whether the document leaves out that the answer may be a problem. */
   readonly neverFails?: true;
   handle(request: Checked<Params, Query, Headers, Body>): Response | Promise<Response>;
@@ -64,29 +66,24 @@ export function route<
   Params extends z.ZodObject,
   Headers extends z.ZodObject,
   Body extends z.ZodType,
-  Query extends z.ZodObject = typeof timeoutQuery,
->({ handle, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
+  Query extends z.ZodObject | null = typeof timeoutQuery,
+>({ handle, schemas = {}, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
+  const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
+  const path = z.object({ cluster: clusterName.optional(), ...params?.shape });
   return (routes, api, place) => {
-    const withCluster = z.object({ cluster: clusterName, ...params?.shape });
-    describe(routes, {
-      ...place,
-      ...(allows === undefined && { security: [] }),
-      ...definition,
-      ...(place.path.includes("{cluster}") && { params: withCluster }),
-      query,
-      responses: { ...definition.responses, ...(!neverFails && errorResponses) },
-    });
+    describe(routes, { ...place, ...(!allows && { security: [] }), ...definition, query, responses });
+    for (const [name, schema] of Object.entries(schemas))
+      routes.descriptions.push((document) => document.register(name, schema));
     routes.on(place.method, place.path, async (c) => {
       const grant = await grantOf(c, allows);
-      const asked: { readonly timeout_ms?: number } = validated(query, "query", queryOf(c));
-      const path = c.req.param("cluster") === undefined ? params : withCluster;
+      const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
       return handle({
         c,
         api,
         grant,
         query: asked,
-        params: path && validated(path, "path", c.req.param()),
+        params: validated(path, "path", c.req.param()),
         headers: headers && validatedHeaders(c, headers),
         body: body && (await bodyOf(c.req.raw, body)),
         visit: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => visit(c, api, timeoutMs),
@@ -97,7 +94,8 @@ export function route<
 
 function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Grant | Promise<Grant> {
   if (allows === undefined) return { actions: [], prefix: "", cluster: null, expiresAt: null };
-  return typeof allows === "function" ? allows(c) : authorize(c, allows, c.req.param("log") ?? "");
+  if (typeof allows === "function") return allows(c);
+  return authorize(c, allows, c.req.param("log") ?? c.req.param("path") ?? "");
 }
 
 const bodyBytesMax = 4_096;
