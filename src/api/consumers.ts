@@ -2,17 +2,15 @@ import {
   consistencyQuery,
   consumerName,
   consumerParams,
-  cursorInput,
   cursorOf,
   cursorOutput,
   leaseHolder,
+  listQuery,
   logParams,
-  nameIn,
-  naturalParameter,
 } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { header } from "../http/records-out/page-header-docs.ts";
-import { invalidRequest } from "../http/validation.ts";
+import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../log/documents.ts";
 import { LEASE_MS_MAX } from "../log/limits.ts";
@@ -81,9 +79,8 @@ const versionHeaders = z.object({
 /** The version that a write expects. 0: the consumer must not exist. Null: any version. Throws the problem `invalid-request`. */
 function expectedVersion(headers: z.infer<typeof versionHeaders>): number | null {
   const { "if-match": version, "if-none-match": none } = headers;
-  if (version !== undefined && none !== undefined) {
-    throw invalidRequest("header", [{ path: ["if-none-match"], message: "contradicts If-Match: give one" }]);
-  }
+  if (version !== undefined && none !== undefined)
+    throw invalidParameter("header", "if-none-match", "contradicts If-Match: give one");
   return none === undefined ? (version ?? null) : 0;
 }
 
@@ -173,14 +170,6 @@ export const getConsumer = route({
   },
 });
 
-const listQuery = z.strictObject({
-  ...consistencyQuery,
-  limit: naturalParameter(1, 1_000)
-    .default(100)
-    .openapi({ description: "The most consumers in a page.", default: 100 }),
-  cursor: cursorInput,
-});
-
 const consumersOutput = z
   .object({ consumers: z.array(consumerOutput), cursor: cursorOutput })
   .openapi("Consumers", { example: { consumers: [example], cursor: null } });
@@ -191,10 +180,10 @@ export const listConsumers = route({
   allows: "read",
   problems: noLog,
   params: logParams,
-  query: listQuery,
+  query: z.strictObject({ ...consistencyQuery, ...listQuery("consumers", consumerName) }),
   responses: { 200: json("Consumers, in the order of their names.", consumersOutput) },
   async handle({ c, params, query: { limit, cursor, ...options }, visit }) {
-    const after = cursor === undefined ? null : consumerKey(nameIn(cursor, consumerName));
+    const after = cursor === undefined ? null : consumerKey(cursor);
     // One extra consumer shows whether a next page exists.
     const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
     const documents = await consumerDocuments(await visit(), params.log, asked, options);

@@ -8,7 +8,7 @@ import {
 import type { ProducerTuple } from "../log/types.ts";
 import { ACCESS_TOKEN } from "./auth/credential.ts";
 import { producerIdPattern } from "./producer-id.ts";
-import { invalidRequest } from "./validation.ts";
+import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
 
 const segment = "[A-Za-z0-9][A-Za-z0-9._~:-]*";
@@ -22,6 +22,15 @@ export function naturalParameter(min = 0, max: number = Number.MAX_SAFE_INTEGER)
     .transform(Number)
     .refine((value) => value >= min && value <= max, `must be from ${min} to ${max}`)
     .openapi({ type: "integer", minimum: min, maximum: max });
+}
+
+/** A text that `parse` converts. If the result is null, the text is refused with `message`. */
+export function parsedText<T>(parse: (text: string) => T | null, message: string) {
+  return z.string().transform((text, context): T => {
+    const value = parse(text);
+    if (value === null) context.addIssue(message);
+    return value ?? z.NEVER;
+  });
 }
 
 /** The name of a log. The router decodes percent-encoding, so a slash is written %2F. */
@@ -146,11 +155,23 @@ export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
   if (id === undefined && epoch === undefined && seq === undefined) return null;
   if (id !== undefined && epoch !== undefined && seq !== undefined) return { id, epoch, seq };
   const message = "needs Producer-Id, Producer-Epoch and Producer-Seq together";
-  throw invalidRequest("header", [{ path: [id === undefined ? "producer-id" : "producer-epoch"], message }]);
+  throw invalidParameter("header", id === undefined ? "producer-id" : "producer-epoch", message);
 }
 
-/** The query parameter of a list that asks for a later page, and the member of the answer that gives its value. */
-export const cursorInput = z.string().optional().describe("The `cursor` of the page before.");
+/** The query of a list of `things`. Its cursor is decoded to the last name of the page before, which `name` must accept. */
+export const listQuery = (things: string, name: z.ZodType<string>) => ({
+  limit: naturalParameter(1, 1_000)
+    .default(100)
+    .openapi({ description: `The most ${things} in a page.`, default: 100 }),
+  cursor: parsedText(
+    (cursor) => name.safeParse(nameIn(cursor)).data ?? null,
+    "is not a cursor of this server",
+  )
+    .optional()
+    .describe("The `cursor` of the page before."),
+});
+
+/** The member of a list's answer that gives the next `cursor`. */
 export const cursorOutput = z.string().nullable().describe("Asks for the next page; null on the last one.");
 
 const cursorPattern = /^[A-Za-z0-9_-]+={0,2}$/;
@@ -160,12 +181,8 @@ export function cursorOf(name: string): string {
   return encodeBase64Url(new TextEncoder().encode(name).buffer);
 }
 
-/** The name in a cursor, checked by `schema`. Throws the problem `invalid-request`. */
-export function nameIn(cursor: string, schema: z.ZodType<string>): string {
-  const name =
-    cursor.length % 4 === 0 && cursorPattern.test(cursor)
-      ? new TextDecoder().decode(decodeBase64Url(cursor))
-      : "";
-  if (schema.safeParse(name).success) return name;
-  throw invalidRequest("query", [{ path: ["cursor"], message: "is not a cursor of this server" }]);
+/** The name in a cursor; empty if the cursor is malformed. */
+function nameIn(cursor: string): string {
+  const isBase64 = cursor.length % 4 === 0 && cursorPattern.test(cursor);
+  return isBase64 ? new TextDecoder().decode(decodeBase64Url(cursor)) : "";
 }

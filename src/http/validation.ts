@@ -48,32 +48,29 @@ export function validatedHeaders<T extends z.ZodObject>(c: Context, schema: T): 
 /** The query. Throws the problem `invalid-request` for a parameter that is given twice: its values may differ. */
 export function queryOf(c: Context): Readonly<Record<string, string | undefined>> {
   if (!c.req.url.includes("?")) return {};
-  const entries = Object.entries(c.req.queries());
-  const twice = entries.filter(([, values = []]) => values.length > 1);
-  if (twice.length > 0)
-    throw invalidRequest(
-      "query",
-      twice.map(([name]) => ({ path: [name], message: "is given more than once" })),
-    );
+  const twice = Object.entries(c.req.queries()).filter(([, values = []]) => values.length > 1);
+  const issues = twice.map(([name]) => ({ path: [name], message: "is given more than once" }));
+  if (issues.length > 0) throw invalidRequest("query", issues);
   return c.req.query();
 }
 
 /** The problem for a part of a request that its schema refuses. */
 export function invalidRequest(part: Part, issues: readonly Issue[]): Problem {
-  return invalid("invalid-request", part, issues);
+  return invalid(part, issues);
+}
+
+/** The problem for one parameter of the query, or one header. */
+export function invalidParameter(part: Part, name: string, message: string): Problem {
+  return invalid(part, [{ path: [name], message }]);
 }
 
 /** The problem for a body that its schema refuses. `record` is the position of the faulty record, if there is one. */
 export function invalidBody(issues: readonly Issue[], record?: number): Problem {
-  return invalid("invalid-body", "body", issues, record === undefined ? {} : { record });
+  return invalid("body", issues, record === undefined ? {} : { record });
 }
 
-function invalid(
-  kind: "invalid-request" | "invalid-body",
-  part: Part | "body",
-  issues: readonly Issue[],
-  members: Readonly<Record<string, unknown>> = {},
-): Problem {
+function invalid(part: Part | "body", issues: readonly Issue[], members = {}): Problem {
+  const kind = part === "body" ? "invalid-body" : "invalid-request";
   const shown = issues.slice(0, issuesMax);
   const errors = shown.map(({ path, message }) => ({
     in: part,

@@ -1,6 +1,7 @@
 import { problemContent } from "../http/openapi.ts";
 import { producerHeaders, producerOf } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
+import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { WRITER_SEQ_LENGTH_MAX } from "../log/limits.ts";
 import { appendCommand } from "../log/state.ts";
@@ -9,7 +10,7 @@ import { carryOut } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
 import { contentTypeOf, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
-import { invalidHeader, streamParams, writeRefusal } from "./request.ts";
+import { streamParams, writeRefusal } from "./request.ts";
 
 const appendHeaders = z.object({
   "stream-seq": z
@@ -68,7 +69,7 @@ export const appendToStream = route({
       return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
     }
     const contentType = contentTypeOf(c.req.raw.headers);
-    if (contentType === null) throw invalidHeader("Content-Type", "is needed with a body");
+    if (contentType === null) throw invalidParameter("header", "Content-Type", "is needed with a body");
     const batch = toBatch(toRecords(body, contentType));
     if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
     const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });

@@ -1,10 +1,11 @@
 import { assertMayFork } from "../http/auth/auth.ts";
 import { prefixOf } from "../http/env.ts";
 import { problemContent } from "../http/openapi.ts";
-import { naturalParameter } from "../http/parameters.ts";
+import { naturalParameter, parsedText } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { bytesRecord } from "../http/records-in/record-input.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
+import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../log/limits.ts";
@@ -16,14 +17,7 @@ import { ask, carryOut, newest, type Visit } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, parseOffset } from "./headers.ts";
 import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
-import { creationRefusal, invalidHeader, sourceName, streamParams } from "./request.ts";
-
-const offset = z.string().transform((token, context) => {
-  const place = parseOffset(token);
-  if (place !== null) return place;
-  context.addIssue({ code: "custom", message: "must be an offset of this server" });
-  return z.NEVER;
-});
+import { creationRefusal, sourceName, streamParams } from "./request.ts";
 
 /** The headers of `PUT` with the stream's settings (§5.1). */
 export const createHeaders = z.object({
@@ -40,7 +34,7 @@ export const createHeaders = z.object({
     .string()
     .optional()
     .describe("The source of a fork: the path of another stream of this cluster on this server."),
-  "stream-fork-offset": offset
+  "stream-fork-offset": parsedText(parseOffset, "must be an offset of this server")
     .optional()
     .describe("Where in its source the fork begins; by default at the source's end."),
   "stream-fork-sub-offset": naturalParameter()
@@ -116,7 +110,7 @@ export const deleteStream = route({
 export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | "expiresAt"> {
   const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
   if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
-  throw invalidHeader("stream-ttl", "excludes Stream-Expires-At: give one");
+  throw invalidParameter("header", "stream-ttl", "excludes Stream-Expires-At: give one");
 }
 
 /** The source of a fork. Without an anchor, the fork has all of the source. */
@@ -143,7 +137,7 @@ export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => str
   if (from !== undefined) return { sourceName: nameOf(from), ...place };
   if (anchor === undefined && subOffset === undefined) return null;
   const path = anchor === undefined ? "stream-fork-sub-offset" : "stream-fork-offset";
-  throw invalidHeader(path, "needs Stream-Forked-From");
+  throw invalidParameter("header", path, "needs Stream-Forked-From");
 }
 
 /** A position beyond the end of any source. The leader refuses it, so all refusals come from one place and in one order. */

@@ -13,13 +13,13 @@ import { isMediaType, parseMediaType } from "../http/media-type.ts";
 import { Problem } from "../http/problem.ts";
 import { JSON_BODY_BYTES_MAX } from "../http/records-in/append-body.ts";
 import { bytesRecord, invalidRecord } from "../http/records-in/record-input.ts";
+import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../log/limits.ts";
 import { encodeRecords, type LogRecord } from "../log/records.ts";
 import type { Batch } from "../log/types.ts";
 import { binary } from "../routing/api-route.ts";
-import { invalidHeader } from "./request.ts";
 
 /** The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry. */
 export const MESSAGES_MAX = 50_000;
@@ -86,7 +86,7 @@ export function contentTypeOf(headers: Headers): string | null {
   if (header === null) return null;
   const { essence } = parseMediaType(header);
   if (isMediaType(essence)) return essence;
-  throw invalidHeader("Content-Type", "must be a media type");
+  throw invalidParameter("header", "Content-Type", "must be a media type");
 }
 
 /** The content of a body (§9): JSON of this schema, or bytes. */

@@ -2,11 +2,11 @@ import type { Context } from "hono";
 import { authorize } from "../http/auth/auth.ts";
 import { credentialOfFollower } from "../http/auth/credential.ts";
 import type { AppEnv } from "../http/env.ts";
-import { accessTokenQuery, naturalParameter } from "../http/parameters.ts";
+import { accessTokenQuery, naturalParameter, parsedText } from "../http/parameters.ts";
 import { paidBody } from "../http/payer.ts";
 import { header } from "../http/records-out/page-header-docs.ts";
 import { readHeaders } from "../http/records-out/read-parameters.ts";
-import { invalidRequest } from "../http/validation.ts";
+import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { route } from "../routing/api-route.ts";
 import { PageReader } from "../routing/page-reader.ts";
@@ -24,18 +24,16 @@ import { controlOutput } from "./sse-events.ts";
 
 const beginning: Start = { from: { at: "earliest" }, byte: 0 };
 
-const offset = z.string().transform((token, context): Start => {
+function startAt(token: string): Start | null {
   if (token === "-1") return beginning;
   if (token === "now") return { from: { at: "tail" }, byte: 0 };
   const place = parseOffset(token);
-  if (place !== null) return { from: { at: "seq", seq: place.seq }, byte: place.byte };
-  context.addIssue({ code: "custom", message: "must be -1, now, or an offset of this server" });
-  return z.NEVER;
-});
+  return place && { from: { at: "seq", seq: place.seq }, byte: place.byte };
+}
 
 const readQuery = z.object({
   ...accessTokenQuery,
-  offset: offset
+  offset: parsedText(startAt, "must be -1, now, or an offset of this server")
     .optional()
     .describe("Where to begin: `-1` (the first message), `now` (the next one), or a `Stream-Next-Offset`."),
   live: z
@@ -85,9 +83,8 @@ export const readStream = route({
   schemas: { StreamControl: controlOutput },
   async handle({ c, api: { world }, params, query, grant: { expiresAt }, visit }) {
     const { offset: given, live, cursor = null } = query;
-    if (live !== undefined && given === undefined) {
-      throw invalidRequest("query", [{ path: ["offset"], message: "is needed with live" }]);
-    }
+    if (live !== undefined && given === undefined)
+      throw invalidParameter("query", "offset", "is needed with live");
     const start = given ?? beginning;
     const reader = new PageReader(c, await visit(), params.path, pages, openBell);
     const first = await firstPage(reader, start);

@@ -3,7 +3,7 @@ import { isOpen } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
 import { entityTags } from "../http/records-out/page-response.ts";
-import { invalidRequest } from "../http/validation.ts";
+import { invalidParameter } from "../http/validation.ts";
 import type { PageReader } from "../routing/page-reader.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
@@ -25,10 +25,10 @@ export interface Start {
 export async function firstPage(reader: PageReader, start: Start): Promise<Page> {
   const { page } = await reader.page(start.from, 0).catch((error: unknown) => {
     const isBeyond = error instanceof Problem && error.kind === "beyond-tail";
-    throw isBeyond ? invalidOffset("is beyond the stream's end") : error;
+    throw isBeyond ? invalidParameter("query", "offset", "is beyond the stream's end") : error;
   });
   if (start.byte === 0 || isPlaceOfEvents(page, start.byte)) return page;
-  throw invalidOffset("must be -1, now, or an offset of this server");
+  throw invalidParameter("query", "offset", "must be -1, now, or an offset of this server");
 }
 
 /** Whether text events can have ended at this byte of the first record, in this stream or in the source of a fork. */
@@ -37,10 +37,6 @@ function isPlaceOfEvents(page: Page, byte: number): boolean {
   const [first] = recordsOf(page);
   const value = first?.record.value ?? new Uint8Array();
   return byte === value.length || byte === tellableLength(value);
-}
-
-function invalidOffset(message: string): Problem {
-  return invalidRequest("query", [{ path: ["offset"], message }]);
 }
 
 /** The headers of a page (§5.6). */

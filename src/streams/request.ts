@@ -5,7 +5,7 @@ import { logName, TIMEOUT_MS } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { describe } from "../http/route.ts";
 import { clusterNameIn, MAIN } from "../http/scope.ts";
-import { invalidRequest } from "../http/validation.ts";
+import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import type { Refusal } from "../log/outcome.ts";
 import type { Route } from "../routing/api-route.ts";
@@ -50,7 +50,7 @@ export function sourceName(c: Context<AppEnv>, header: string): string {
   const [, cluster = MAIN, path = ""] = streamPath.exec(below) ?? [];
   const name = logName.safeParse(tryDecodeURIComponent(path));
   if (name.success && cluster === clusterNameIn(c)) return name.data;
-  throw invalidHeader("stream-forked-from", "must be the path of a stream of this cluster");
+  throw invalidParameter("header", "stream-forked-from", "must be the path of a stream of this cluster");
 }
 
 /** Why a stream is not created, with the protocol's status (§4.2, §5.1). */
@@ -61,7 +61,11 @@ export function creationRefusal(refusal: Refusal, name: string): Problem {
     case "log-incomplete":
       return new Problem(refusal.reason, `The stream ${name}, or its source, is being restored.`);
     case "beyond-tail":
-      return invalidHeader("stream-fork-offset", "is beyond the source's end, or its sub-offset is");
+      return invalidParameter(
+        "header",
+        "stream-fork-offset",
+        "is beyond the source's end, or its sub-offset is",
+      );
     default:
       return refusalProblem(refusal, name);
   }
@@ -76,7 +80,7 @@ export function writeRefusal(refusal: Refusal, name: string): Problem {
       return withHeaders(refusalProblem(refusal, name), { "Producer-Epoch": String(refusal.epoch) });
     case "producer-sequence-gap":
       // §5.2.1: a new epoch that does not begin at 0 is an invalid request, not a gap.
-      if (refusal.isNewEpoch) return invalidHeader("producer-seq", "must be 0 in a new epoch");
+      if (refusal.isNewEpoch) return invalidParameter("header", "producer-seq", "must be 0 in a new epoch");
       return withHeaders(refusalProblem(refusal, name), {
         "Producer-Expected-Seq": String(refusal.expectedSeq),
         "Producer-Received-Seq": String(refusal.receivedSeq),
@@ -84,10 +88,6 @@ export function writeRefusal(refusal: Refusal, name: string): Problem {
     default:
       return refusalProblem(refusal, name);
   }
-}
-
-export function invalidHeader(name: string, message: string): Problem {
-  return invalidRequest("header", [{ path: [name], message }]);
 }
 
 function withHeaders(problem: Problem, headers: Readonly<Record<string, string>>): Problem {

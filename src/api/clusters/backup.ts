@@ -2,7 +2,7 @@ import { encodePart, type Part } from "../../backup/parts.ts";
 import { naturalParameter } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { streamOf } from "../../http/records-out/page-response.ts";
-import { invalidRequest } from "../../http/validation.ts";
+import { invalidParameter } from "../../http/validation.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
@@ -40,9 +40,7 @@ export const backupCluster = route({
     const source = new BackupSource(visit);
     const first = await source.rowsAfter(after, newest);
     if (after > first.index)
-      throw invalidRequest("query", [
-        { path: ["after"], message: `is beyond the last index, ${first.index}` },
-      ]);
+      throw invalidParameter("query", "after", `is beyond the last index, ${first.index}`);
     const since = await firstBackupAt(await visit());
     return c.body(streamOf(source.partsAfter(after, first, since)), 200, {
       "Content-Type": backupType,

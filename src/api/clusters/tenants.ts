@@ -1,6 +1,6 @@
 import { authorize } from "../../http/auth/auth.ts";
 import { limitsIn, limitsJson } from "../../http/auth/claims.ts";
-import { cursorInput, cursorOf, cursorOutput, logPrefix, nameIn } from "../../http/parameters.ts";
+import { cursorOf, cursorOutput, listQuery, logPrefix } from "../../http/parameters.ts";
 import * as z from "../../http/zod.ts";
 import { decodeLimits, encodeLimits, hasLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";
@@ -72,10 +72,9 @@ export const listTenants = route({
   summary: "Who uses what",
   description: "The tenants that have stored limits or subscriptions, and the busiest ones of each node.",
   allows: "read",
-  query: queryWith({ cursor: cursorInput }),
+  query: queryWith({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
   responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
-  async handle({ c, query: { cursor }, visit }) {
-    const after = cursor === undefined ? null : nameIn(cursor, logPrefix.min(1));
+  async handle({ c, query: { cursor: after = null }, visit }) {
     const at = await visit();
     const stored = { kind: "documents", name: TENANTS_LOG, prefix: "", after, limit: pageMax + 1 } as const;
     const { result } = await ask(at, stored, newest);

@@ -9,7 +9,7 @@ import {
 import { batchInput, readBatch } from "../../http/records-in/append-body.ts";
 import { recordInput } from "../../http/records-in/record-input.ts";
 import { appendedJson, appendOutput } from "../../http/records-out/schemas.ts";
-import { invalidRequest } from "../../http/validation.ts";
+import { invalidParameter } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { appendCommand } from "../../log/state.ts";
 import { binary, json, noWrite, queryWith, route } from "../../routing/api-route.ts";
@@ -70,9 +70,7 @@ export const appendRecords = route({
   async handle({ c, params: { log: name }, query, headers, visit }) {
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)
-      throw invalidRequest("header", [
-        { path: ["if-match"], message: "has the same meaning as expected_seq: give one" },
-      ]);
+      throw invalidParameter("header", "if-match", "has the same meaning as expected_seq: give one");
     const conditions = {
       expectedSeq: query.expected_seq ?? tail ?? null,
       producer: producerOf(headers),

@@ -5,7 +5,7 @@ import { type Payer, payers, readTooLate, UnreadBytes } from "../../http/payer.t
 import { Problem } from "../../http/problem.ts";
 import { pageHeaders } from "../../http/records-out/page-response.ts";
 import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
-import { invalidRequest } from "../../http/validation.ts";
+import { invalidParameter } from "../../http/validation.ts";
 import type { Settings } from "../../log/types.ts";
 import type { FoundPage, PageReader } from "../../routing/page-reader.ts";
 import { lastsWithin, renew, type Visit, visit, waitWithin } from "../../routing/visit.ts";
@@ -115,7 +115,7 @@ function lastEventId({ c, query }: Followed): PageStart | null {
   if (/^(0|[1-9][0-9]*)$/.test(id) && Number.isSafeInteger(seq)) return { at: "seq", seq };
   const [part, name] =
     header === "" ? (["query", "lastEventId"] as const) : (["header", "Last-Event-ID"] as const);
-  throw invalidRequest(part, [{ path: [name], message: "must be the id of an event" }]);
+  throw invalidParameter(part, name, "must be the id of an event");
 }
 
 /** An event stream sends a sign of life after a silence of between this time and twice this time, ms. */

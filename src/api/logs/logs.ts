@@ -4,14 +4,12 @@ import { credentialInHeader } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import {
   consistencyQuery,
-  cursorInput,
   cursorOf,
   fencingToken,
+  listQuery,
   logName,
   logParams,
   logPrefix,
-  nameIn,
-  naturalParameter,
   producerHeaders,
   producerOf,
 } from "../../http/parameters.ts";
@@ -123,7 +121,7 @@ const lastName = z.union([logName, z.enum(systemLogs)]);
 /** The most queries for one page. */
 const stepsMax = 10;
 
-const listQuery = z.strictObject({
+const logsQuery = z.strictObject({
   ...consistencyQuery,
   prefix: logPrefix.default("").openapi({
     description: "Only logs whose name begins with this. By default, all logs that the token allows.",
@@ -134,10 +132,7 @@ const listQuery = z.strictObject({
     .default("")
     .describe("Only logs whose name contains this, in upper or lower case."),
   forks_of: logName.optional().describe("Only the forks of this log. Only the newest 1,000 forks are found."),
-  limit: naturalParameter(1, 1_000)
-    .default(100)
-    .openapi({ description: "The most logs in a page.", default: 100 }),
-  cursor: cursorInput,
+  ...listQuery("logs", lastName),
 });
 
 const logsOutput = z
@@ -156,11 +151,10 @@ export const listLogs = route({
   summary: "List logs by name",
   allows: authorizeList,
   security: [{ bearer: ["read"] }],
-  query: listQuery,
+  query: logsQuery,
   responses: { 200: json("Logs, in the order of their names.", logsOutput) },
-  async handle({ c, query: { contains, forks_of, limit, cursor, ...options }, grant, visit }) {
+  async handle({ c, query: { contains, forks_of, limit, cursor: after = null, ...options }, grant, visit }) {
     const prefix = options.prefix || grant.prefix;
-    const after = cursor === undefined ? null : nameIn(cursor, lastName);
     const query = { kind: "logs", prefix, contains, forksOf: forks_of ?? null, after } as const;
     const found = await listed(await visit(), query, limit, options);
     const logs = found.logs.slice(0, limit).map(logOf);

@@ -21,7 +21,7 @@ import {
   readQuery,
 } from "../../http/records-out/read-parameters.ts";
 import { recordOutput } from "../../http/records-out/schemas.ts";
-import { invalidRequest } from "../../http/validation.ts";
+import { invalidParameter, invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { binary, noLog, route } from "../../routing/api-route.ts";
 import { PageReader } from "../../routing/page-reader.ts";
@@ -93,7 +93,7 @@ export const readRecords = route({
     const limit = query.limit ?? (format === "raw" ? 1 : limitDefault);
     if (format === "raw" && limit !== 1) {
       const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
-      throw invalidRequest("query", [{ path: ["limit"], message }]);
+      throw invalidParameter("query", "limit", message);
     }
     const at = await visit();
     const max_bytes = query.max_bytes ?? PAGE_BYTES_DEFAULT;

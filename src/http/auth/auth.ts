@@ -51,11 +51,6 @@ export function assertMayFork(c: Context<AppEnv>, grant: Grant, source: string):
   assertAllowed(grant, "read", clusterNameIn(c), source);
 }
 
-/** The problem `forbidden`, without details that the caller must not learn. */
-export function forbidden(action: Action): Problem {
-  return new Problem("forbidden", `The token does not allow "${action}" here.`);
-}
-
 /** Which part of a grant does not cover a request. */
 function limitOf(grant: Grant, action: Action, cluster: string, log: string): string {
   if (grant.cluster !== null && grant.cluster !== cluster)

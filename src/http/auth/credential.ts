@@ -1,7 +1,7 @@
 import type { Context, MiddlewareHandler, Next } from "hono";
 import { decodeBase64Url } from "hono/utils/encode";
 import type { AppEnv } from "../env.ts";
-import { invalidRequest } from "../validation.ts";
+import { invalidParameter, invalidRequest } from "../validation.ts";
 
 /** A token, and whether it was in the URL. */
 export interface Credential {
@@ -20,7 +20,7 @@ const tokenProtocol = "timberline.bearer.";
 
 /** The token in the header `Authorization`; null if there is none. Throws `invalid-request` if the query has a token. */
 export function credentialInHeader(c: Context<AppEnv>): Credential | null {
-  return onlyOne(c, headerTokens(c), []);
+  return onlyOne(c, headerTokens(c), false);
 }
 
 /**
@@ -31,23 +31,18 @@ export function credentialInHeader(c: Context<AppEnv>): Credential | null {
 export function credentialOfFollower(c: Context<AppEnv>, isEvents: boolean): Credential | null {
   const isSocket = isUpgrade(c);
   const hidden = isSocket ? [...headerTokens(c), ...protocolTokens(c)] : headerTokens(c);
-  const isFollower = c.req.method === "GET" && (isSocket || isEvents);
-  return onlyOne(c, hidden, isFollower ? queryTokens(c) : []);
+  return onlyOne(c, hidden, c.req.method === "GET" && (isSocket || isEvents));
 }
 
-function onlyOne(c: Context, hidden: readonly string[], shown: readonly string[]): Credential | null {
-  if (shown.length < queryTokens(c).length)
-    throw invalidRequest("query", [{ path: [ACCESS_TOKEN], message: "is for event streams and WebSockets" }]);
-  const found = [
-    ...hidden.map((token) => ({ token, isInQuery: false })),
-    ...shown.map((token) => ({ token, isInQuery: true })),
-  ];
-  if (found.length <= 1) return found[0] ?? null;
-  const issue = {
-    path: [],
-    message: "there is more than one token, in `Authorization`, a sub-protocol or the query",
-  };
-  throw invalidRequest(shown.length > 0 ? "query" : "header", [issue]);
+function onlyOne(c: Context, hidden: readonly string[], mayBeInQuery: boolean): Credential | null {
+  const shown = queryTokens(c);
+  const isInQuery = shown.length > 0;
+  if (isInQuery && !mayBeInQuery)
+    throw invalidParameter("query", ACCESS_TOKEN, "is for event streams and WebSockets");
+  const [token, another] = [...hidden, ...shown];
+  if (another === undefined) return token === undefined ? null : { token, isInQuery };
+  const message = "there is more than one token, in `Authorization`, a sub-protocol or the query";
+  throw invalidRequest(isInQuery ? "query" : "header", [{ path: [], message }]);
 }
 
 /** The token in the header `Authorization` (RFC 6750 §2.1), if there is one. */
@@ -68,7 +63,7 @@ function decoded(text: string): string {
     // Reported below: it is not UTF-8, or not base64url.
   }
   const message = `${tokenProtocol} must be followed by a token in base64url without padding`;
-  throw invalidRequest("header", [{ path: ["Sec-WebSocket-Protocol"], message }]);
+  throw invalidParameter("header", "Sec-WebSocket-Protocol", message);
 }
 
 function queryTokens(c: Context): readonly string[] {
