@@ -2,8 +2,6 @@ import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
 import type { Problem } from "../http/problem.ts";
 import { clusterNameIn } from "../http/scope.ts";
-import { decodeLimits, type Limits, noLimits, type Usage } from "../log/documents.ts";
-import { TENANTS_LOG } from "../log/limits.ts";
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
 import type { Command, Settings } from "../log/types.ts";
 import { type Index, toIndex } from "../raft/types.ts";
@@ -15,7 +13,6 @@ import type {
   QueryAnswer,
   QueryRequest,
   QueryResult,
-  UsageQuery,
 } from "../transport/protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import { Directory } from "./directory.ts";
@@ -135,67 +132,18 @@ const renewalsMax = 8;
 export const lastsWithin = (settings: Settings, ms: number): number =>
   Math.min(ms, Math.round((renewalsMax - 0.8) * waitWithin(settings, ms)));
 
-/** A log, and the committed index as of which this is true. */
-interface Described {
-  readonly log: Description;
-  readonly index: Index;
-}
-
 /**
- * Describes a log that has not expired. `touch`: this counts as a read. Throws the problems `log-not-found` and `log-gone`,
- * and the problems of a query. For a log that can expire, it also throws the problems of a command.
+ * Describes a log that has not expired, as of a committed index. `touch`: this counts as a read. Throws the problems
+ * `log-not-found` and `log-gone`, those of a query, and for a log that can expire those of a command.
  */
 export async function describeLog(
   visit: Visit,
   name: string,
   options: Freshness,
   touch: boolean,
-): Promise<Described> {
+): Promise<{ readonly log: Description; readonly index: Index }> {
   const answer = await ask(visit, { kind: "describe", name }, options);
   const log = found(answer, name);
   await renew(visit, name, log.state, touch);
   return { log, index: answer.index };
-}
-
-/** How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. */
-const partsMax = 400;
-
-/** What a cluster holds for a prefix. */
-export interface Holdings extends Usage {
-  readonly prefix: string;
-  /** The limits that an administrator has set for exactly this prefix. */
-  readonly limits: Limits;
-  /** False: the prefix has more logs than were counted. */
-  readonly isComplete: boolean;
-}
-
-/** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
-export function holdingsOf(
-  at: Visit,
-  prefixes: readonly string[],
-  freshness: Freshness,
-): Promise<readonly Holdings[]> {
-  return Promise.all(prefixes.map((prefix) => count(at, prefix, partsMax / prefixes.length, freshness)));
-}
-
-async function count(at: Visit, prefix: string, parts: number, freshness: Freshness): Promise<Holdings> {
-  const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
-  const { result, index } = await ask(at, first, freshness);
-  const [document] = result.kind === "documents" ? result.documents : [];
-  const limits = document?.key === prefix ? decodeLimits(document.value) : noLimits;
-  let [logs, bytes] = [0, 0];
-  let after: string | null = "";
-  for (let part = 0; part < parts && after !== null; part += 1) {
-    const query: UsageQuery = { kind: "usage", prefix, after };
-    const { result: counted } = await ask(at, query, notOlderThan(index));
-    logs += counted.logs;
-    bytes += counted.bytes;
-    after = counted.next;
-  }
-  return { prefix, limits, logs, bytes, isComplete: after === null };
-}
-
-/** The subscriptions of all tenants whose prefixes begin with this one. `owners`: see `ownersIn`. */
-export function subscriptionsWithin(prefix: string, owners: ReadonlyMap<string, number>): number {
-  return [...owners].reduce((sum, [owner, count]) => (owner.startsWith(prefix) ? sum + count : sum), 0);
 }

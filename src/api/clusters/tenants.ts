@@ -2,20 +2,13 @@ import { authorize } from "../../http/auth/auth.ts";
 import { limitsIn, limitsJson } from "../../http/auth/claims.ts";
 import { cursorOf, cursorOutput, listQuery, logPrefix } from "../../http/parameters.ts";
 import * as z from "../../http/zod.ts";
-import { decodeLimits, encodeLimits, hasLimits } from "../../log/documents.ts";
+import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";
 import { createCommand } from "../../log/state.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
-import {
-  ask,
-  carryOut,
-  type Holdings,
-  holdingsOf,
-  newest,
-  subscriptionsWithin,
-  type Visit,
-} from "../../routing/visit.ts";
+import { ask, carryOut, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
+import type { UsageQuery } from "../../transport/protocol.ts";
 import type { TenantMeasures } from "../../transport/status.ts";
 import { surveyCluster } from "./status.ts";
 
@@ -62,6 +55,8 @@ const tenantOutput = z
       ),
   })
   .openapi("Tenant", { example });
+
+type TenantOutput = z.infer<typeof tenantOutput>;
 
 const tenantsOutput = z
   .object({ tenants: z.array(tenantOutput), cursor: cursorOutput })
@@ -144,12 +139,8 @@ async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Prom
   return { measures: survey?.statuses.flatMap(({ measures }) => measures?.tenants ?? []) ?? [], owners };
 }
 
-function tenantOf(
-  { prefix, limits, logs, bytes, isComplete }: Holdings,
-  { measures, owners }: Seen,
-): z.infer<typeof tenantOutput> {
-  const { appendsPerSecond: appends_per_second, ...others } = limits;
-  const own = measures.filter(({ tenant }) => tenant === prefix);
+function tenantOf(held: Holdings, { measures, owners }: Seen): TenantOutput {
+  const own = measures.filter(({ tenant }) => tenant === held.prefix);
   const sum = (name: Exclude<keyof TenantMeasures, "tenant">): number =>
     Math.round(own.reduce((total, one) => total + (one[name] ?? 0), 0));
   const activity = {
@@ -158,11 +149,40 @@ function tenantOf(
     waiting: sum("waiting"),
     sockets: sum("sockets"),
   };
-  return {
-    prefix,
-    limits: { appends_per_second, ...others },
-    ...{ logs, bytes, complete: isComplete },
-    subscriptions: owners && subscriptionsWithin(prefix, owners),
-    activity: own.length === 0 ? null : activity,
-  };
+  return { ...withSubscriptions(held, owners), activity: own.length === 0 ? null : activity };
+}
+
+/** Adds the subscriptions of all tenants whose prefixes begin with this one. `owners`: see `ownersIn`. */
+export function withSubscriptions(held: Holdings, owners: Seen["owners"]): Omit<TenantOutput, "activity"> {
+  const within = [...(owners ?? [])].filter(([owner]) => owner.startsWith(held.prefix));
+  return { ...held, subscriptions: owners && within.reduce((sum, [, count]) => sum + count, 0) };
+}
+
+/** What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this prefix. */
+type Holdings = Omit<TenantOutput, "subscriptions" | "activity">;
+
+/** How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. */
+const partsMax = 400;
+
+/** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
+export function holdingsOf(at: Visit, prefixes: readonly string[], fresh: Freshness): Promise<Holdings[]> {
+  return Promise.all(prefixes.map((prefix) => counted(at, prefix, partsMax / prefixes.length, fresh)));
+}
+
+async function counted(at: Visit, prefix: string, parts: number, fresh: Freshness): Promise<Holdings> {
+  const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
+  const { result, index } = await ask(at, first, fresh);
+  const [document] = result.kind === "documents" ? result.documents : [];
+  const { appendsPerSecond, ...others } = document?.key === prefix ? decodeLimits(document.value) : noLimits;
+  const limits = { appends_per_second: appendsPerSecond, ...others };
+  let [logs, bytes] = [0, 0];
+  let after: string | null = "";
+  for (let part = 0; part < parts && after !== null; part += 1) {
+    const query: UsageQuery = { kind: "usage", prefix, after };
+    const { result: usage } = await ask(at, query, notOlderThan(index));
+    logs += usage.logs;
+    bytes += usage.bytes;
+    after = usage.next;
+  }
+  return { prefix, limits, logs, bytes, complete: after === null };
 }

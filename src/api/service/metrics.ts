@@ -5,17 +5,11 @@ import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
 import { route } from "../../routing/api-route.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
-import {
-  ask,
-  type Holdings,
-  holdingsOf,
-  notOlderThan,
-  subscriptionsWithin,
-  type Visit,
-} from "../../routing/visit.ts";
+import { ask, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
 import { membersSeen, surveyCluster } from "../clusters/status.ts";
+import { holdingsOf, withSubscriptions } from "../clusters/tenants.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
 /** The time limit for subscriptions, consumers and tenants once the members have answered, ms. */
@@ -156,15 +150,13 @@ async function consumersOf(at: Visit, log: string): Promise<readonly Consumption
 }
 
 /** What a tenant holds. `subscriptions` is null if the deliverer does not answer. */
-type Held = Holdings & { readonly subscriptions: number | null };
+type Held = ReturnType<typeof withSubscriptions>;
 
 const tenantMetrics: readonly Metric<Held>[] = [
   gauge("usage", "What the tenant holds, by resource.", ({ bytes, logs, subscriptions }) =>
     byResource({ bytes, logs, subscriptions }),
   ),
-  gauge("limit", "The tenant's stored limits, by resource.", ({ limits: { appendsPerSecond, ...others } }) =>
-    byResource({ appends_per_second: appendsPerSecond, ...others }),
-  ),
+  gauge("limit", "The tenant's stored limits, by resource.", ({ limits }) => byResource(limits)),
 ];
 
 function byResource(values: Readonly<Record<string, number | null>>) {
@@ -179,8 +171,5 @@ async function heldBy(at: Visit, prefixes: readonly string[], timeoutMs: number)
     holdingsOf(at, [...new Set(prefixes)], here),
     ownersIn(at.call.env.DELIVERERS, at.cluster, timeoutMs),
   ]);
-  return holdings.map((held) => ({
-    ...held,
-    subscriptions: owners && subscriptionsWithin(held.prefix, owners),
-  }));
+  return holdings.map((held) => withSubscriptions(held, owners));
 }
