@@ -34,6 +34,12 @@ export function internalProblem(cause: unknown): Problem {
   return new Problem("internal", "The server is at fault.", { cause });
 }
 
+/** For `catch`: null for a problem. Any other error is a defect, and is thrown again. */
+export function nullIfProblem(error: unknown): null {
+  if (error instanceof Problem) return null;
+  throw error;
+}
+
 /** The `type` of a problem: the path where it is documented. `prefix` comes from `prefixOf`. */
 export function problemType(kind: ProblemName, prefix = ""): string {
   return `${prefix}/problems/${kind}`;

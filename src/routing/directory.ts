@@ -89,12 +89,6 @@ export class Directory {
     return this.#known.get(name) ?? null;
   }
 
-  /** All clusters that are not deleted, `main` first. */
-  async all(call: Call): Promise<readonly Cluster[]> {
-    const living = (await this.listed(call)).filter(({ eraseAt }) => eraseAt === null);
-    return [mainCluster(call.env), ...living.map(({ cluster }) => cluster)];
-  }
-
   /** All clusters except `main`, including deleted ones. */
   async listed(call: Call): Promise<readonly Listed[]> {
     await this.#refresh(call);

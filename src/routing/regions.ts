@@ -31,19 +31,13 @@ export function isRegion(name: string): name is Region {
 
 const radians = (degrees: number): number => (degrees * Math.PI) / 180;
 
-/** The central angle between two places, radians (haversine formula): good for ordering by distance. */
-function angle(a: Place, b: Place): number {
-  const latitude = Math.sin(radians(b.latitude - a.latitude) / 2) ** 2;
-  const longitude = Math.sin(radians(b.longitude - a.longitude) / 2) ** 2;
-  return (
-    2 *
-    Math.asin(Math.sqrt(latitude + Math.cos(radians(a.latitude)) * Math.cos(radians(b.latitude)) * longitude))
-  );
-}
-
-/** How far a region is from a place, for ordering only. Unknown regions are the farthest. */
+/** How far a region is from a place, for ordering only: the haversine of their central angle. Unknown regions are the farthest. */
 export function distance(region: string, from: Place): number {
-  return isRegion(region) ? angle(places[region], from) : Number.POSITIVE_INFINITY;
+  if (!isRegion(region)) return Number.POSITIVE_INFINITY;
+  const to = places[region];
+  const latitude = Math.sin(radians(from.latitude - to.latitude) / 2) ** 2;
+  const longitude = Math.sin(radians(from.longitude - to.longitude) / 2) ** 2;
+  return latitude + Math.cos(radians(to.latitude)) * Math.cos(radians(from.latitude)) * longitude;
 }
 
 /** Where a request entered the platform; null if that is not known. */

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { offeredProtocols } from "../http/auth/credential.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
-import { Problem } from "../http/problem.ts";
+import { nullIfProblem, Problem } from "../http/problem.ts";
 import { failureProblem, limitReached } from "../routing/attempts.ts";
 import type { Bell, FoundPage } from "../routing/page-reader.ts";
 import type { Visit } from "../routing/visit.ts";
@@ -67,16 +67,11 @@ export async function openBell(at: Visit, log: string, after: FoundPage): Promis
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
   const grant = { actions: [], prefix: log, cluster: at.cluster.name, expiresAt: null };
   const opening = { face: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
-  const socket = (await openSocket(at, opening).catch(nullIfRefused))?.webSocket ?? null;
+  const socket = (await openSocket(at, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const ringing = new AbortController();
   for (const event of ["message", "close", "error"] as const)
     socket.addEventListener(event, () => ringing.abort());
   socket.accept();
   return { rung: ringing.signal, close: () => socket.close(1000) };
-}
-
-function nullIfRefused(error: unknown): null {
-  if (error instanceof Problem) return null;
-  throw error;
 }

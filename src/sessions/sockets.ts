@@ -173,7 +173,7 @@ export class Sockets implements SocketFace, SessionNode {
   }
 
   #add(socket: WebSocket, state: SessionState): Session {
-    const session = new Session(new SocketWire(socket, this.unread, readerOf(state)), this, state);
+    const session = new Session(wireOf(socket, this.unread, readerOf(state)), this, state);
     this.#sessions.set(socket, session);
     this.#hold(socket, session.tenant);
     this.#firstExpiresAt = Math.min(this.#firstExpiresAt, session.expiresAt);
@@ -228,30 +228,11 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
 }
 
 /** The wire of a WebSocket. It skips a lost socket, which would throw at every use. The object learns of the loss separately. */
-class SocketWire implements Wire {
-  readonly #socket: WebSocket;
-  readonly #unread: Unread<WebSocket>;
-  readonly #reader: string;
-
-  constructor(socket: WebSocket, unread: Unread<WebSocket>, reader: string) {
-    this.#socket = socket;
-    this.#unread = unread;
-    this.#reader = reader;
-  }
-
-  send(message: string | Uint8Array): void {
-    if (this.#isOpen) this.#unread.send(this.#socket, this.#reader, message);
-  }
-
-  close(code: number, reason: string): void {
-    if (this.#isOpen) this.#socket.close(code, reason);
-  }
-
-  save(state: SessionState): void {
-    if (this.#isOpen) this.#socket.serializeAttachment(state);
-  }
-
-  get #isOpen(): boolean {
-    return this.#socket.readyState === WebSocket.OPEN;
-  }
+function wireOf(socket: WebSocket, unread: Unread<WebSocket>, reader: string): Wire {
+  const isOpen = (): boolean => socket.readyState === WebSocket.OPEN;
+  return {
+    send: (message) => isOpen() && unread.send(socket, reader, message),
+    close: (code, reason) => isOpen() && socket.close(code, reason),
+    save: (state) => isOpen() && socket.serializeAttachment(state),
+  };
 }

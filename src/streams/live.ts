@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
 import { paidBody, paidPages } from "../http/payer.ts";
-import { Problem } from "../http/problem.ts";
+import { nullIfProblem } from "../http/problem.ts";
 import type { LogId } from "../log/types.ts";
 import type { PageReader } from "../routing/page-reader.ts";
 import { lastsWithin } from "../routing/visit.ts";
@@ -149,13 +149,8 @@ async function nextPage(
 ): Promise<Page | null> {
   const leftMs = deadline - source.now();
   if (leftMs <= 0) return null;
-  try {
-    const page = await source.follow(seq, Math.min(QUIET_MS, leftMs));
-    return page.log === log ? page : null;
-  } catch (error) {
-    if (error instanceof Problem) return null;
-    throw error;
-  }
+  const page = await source.follow(seq, Math.min(QUIET_MS, leftMs)).catch(nullIfProblem);
+  return page?.log === log ? page : null;
 }
 
 /** The length of an interval, ms. Within an interval, live readers at the same offset share a URL, and so a cached answer. */

@@ -32,17 +32,13 @@ export function pageBody(page: Page, kind: ContentKind, skip = 0): Uint8Array<Ar
 /** Logs of JSON may also hold texts and bytes, which are shown as strings. */
 function writeValue(out: ByteWriter, batch: BatchReader): void {
   const { format, bytes, start, end } = batch;
-  if (format === "json") {
-    out.bytes(bytes, start, end);
-    return;
+  if (format === "json") out.bytes(bytes, start, end);
+  else if (format === "text") out.text(JSON.stringify(decoder.decode(batch.value())));
+  else {
+    out.number(quote, 1);
+    out.base64(batch.value());
+    out.number(quote, 1);
   }
-  if (format === "text") {
-    out.text(JSON.stringify(decoder.decode(batch.value())));
-    return;
-  }
-  out.number(quote, 1);
-  out.base64(batch.value());
-  out.number(quote, 1);
 }
 
 /** Text to send, and where to continue after it. */

@@ -111,11 +111,15 @@ export const listClusters = route({
   responses: { 200: json("The clusters.", clustersOutput) },
   async handle({ c, api, query }) {
     const call = callOf(c, api.world, query.timeout_ms);
-    if (query.deleted === "false")
-      return c.json({ clusters: (await api.directory.all(call)).map((cluster) => outputOf(cluster)) });
     const listed = await api.directory.listed(call);
-    const left = listed.filter(({ eraseAt, isErased }) => eraseAt !== null && !isErased);
-    return c.json({ clusters: left.map(({ cluster, eraseAt }) => outputOf(cluster, eraseAt)) });
+    const isDeleted = query.deleted === "true";
+    const asked = listed.filter(({ eraseAt, isErased }) =>
+      isDeleted ? eraseAt !== null && !isErased : eraseAt === null,
+    );
+    const main = isDeleted ? [] : [outputOf(mainCluster(c.env))];
+    return c.json({
+      clusters: [...main, ...asked.map(({ cluster, eraseAt }) => outputOf(cluster, eraseAt))],
+    });
   },
 });
 

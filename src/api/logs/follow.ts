@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
 import { mediaTypes } from "../../http/media-type.ts";
 import { type Payer, payers, readTooLate, UnreadBytes } from "../../http/payer.ts";
-import { Problem } from "../../http/problem.ts";
+import { nullIfProblem } from "../../http/problem.ts";
 import { pageHeaders } from "../../http/records-out/page-response.ts";
 import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
 import { invalidParameter } from "../../http/validation.ts";
@@ -81,14 +81,10 @@ function lastsMs({ at, expiresAt }: Followed, state: Settings): number | null {
 /** An event stream renews a log's time to live, as polls would. */
 function renewals({ c, at, log, query }: Followed, state: Settings): readonly Beat[] {
   if (state.ttlSeconds === null) return [];
-  const run = async (): Promise<void> => {
-    try {
-      await renew(await visit(c, at.api, query.timeout_ms), log, state, true);
-    } catch (error) {
-      // If the log is gone, the node ends the tail. If no node answers, the renewal is tried again later.
-      if (!(error instanceof Problem)) throw error;
-    }
-  };
+  const renewed = async (): Promise<void> =>
+    renew(await visit(c, at.api, query.timeout_ms), log, state, true);
+  // If the log is gone, the node ends the tail. If no node answers, the renewal is tried again later.
+  const run = () => renewed().catch(nullIfProblem);
   return [{ everyMs: waitWithin(state, longestBeatMs), run }];
 }
 

@@ -7,9 +7,8 @@ import { logParams } from "../../http/parameters.ts";
 import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../http/records-out/page-header-docs.ts";
 import {
   type AskedPage,
-  isOf,
   keptHeaders,
-  keptTag,
+  keptLife,
   longResponse,
   pageResponse,
   wholePage,
@@ -152,10 +151,10 @@ async function revalidated(
   options: Freshness,
   ifNoneMatch: string,
 ): Promise<Response | null> {
-  const tag = keptTag(asked, ifNoneMatch);
-  if (tag === null || asked.from.at !== "seq") return null;
+  const life = keptLife(asked, ifNoneMatch);
+  if (life === null || asked.from.at !== "seq") return null;
   const { log, index } = await describeLog(visit, name, options, true);
-  if (!isOf(tag, asked, log.log) || asked.from.seq < log.state.earliest) return null;
+  if (life !== String(log.log) || asked.from.seq < log.state.earliest) return null;
   const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
   return new Response(null, { status: 304, headers: { ...keptHeaders(asked, log.log), ...headers } });
 }

@@ -166,14 +166,14 @@ function durationSamples(durations: Durations | undefined): readonly Sample[] {
   return [...buckets, { suffix: "_sum", value: durations.sumMs / 1000 }, { suffix: "_count", value: count }];
 }
 
-/** The text of these metrics for these things. `labelsOf` tells one thing from another. */
+/** The text of these metrics for these things; null: they are not known. `labelsOf` tells one thing from another. */
 export function exposition<T>(
   prefix: string,
   metrics: readonly Metric<T>[],
-  things: readonly T[],
+  things: readonly T[] | null,
   labelsOf: (thing: T) => Labels,
 ): string {
-  if (things.length === 0) return "";
+  if (things === null || things.length === 0) return "";
   const families = metrics.map(({ name: own, type, help, of }) => {
     const name = prefix + own;
     const lines = things.flatMap((thing) =>

@@ -1,5 +1,5 @@
 import { logName, logPrefix, naturalParameter } from "../../http/parameters.ts";
-import { Problem } from "../../http/problem.ts";
+import { nullIfProblem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
 import { route } from "../../routing/api-route.ts";
@@ -62,15 +62,21 @@ export const metrics = route({
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates `main` if it does not exist.
     const later = await visit(othersMs);
+    // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [delays, consumption, held] = await Promise.all([
       delaysIn(c.env.DELIVERERS, cluster, othersMs),
-      Promise.all(query.consumers.map((log) => consumersOf(later, log))).catch(nothing),
-      heldBy(later, query.tenants, othersMs).catch(nothing),
+      Promise.all(query.consumers.map((log) => consumersOf(later, log))).catch(nullIfProblem),
+      heldBy(later, query.tenants, othersMs).catch(nullIfProblem),
     ]);
     const whole = { cluster: cluster.name };
     const others = [
-      exposition("timberline_", subscriptionMetrics, delays === null ? [] : [delays], () => whole),
-      exposition("timberline_consumer_", consumerMetrics, consumption.flat(), ({ labels }) => labels),
+      exposition("timberline_", subscriptionMetrics, delays && [delays], () => whole),
+      exposition(
+        "timberline_consumer_",
+        consumerMetrics,
+        consumption?.flat() ?? null,
+        ({ labels }) => labels,
+      ),
       exposition("timberline_tenant_", tenantMetrics, held, ({ prefix }) => ({ ...whole, tenant: prefix })),
     ];
     return c.text(nodes + others.join(""), 200, { "Content-Type": expositionType });
@@ -89,12 +95,6 @@ function nodesText(cluster: Cluster, seen: Survey): string {
     node: member.id,
     region: member.region,
   }));
-}
-
-/** A problem does not end the request: the metrics of the nodes say more about what is wrong. */
-function nothing(error: unknown): never[] {
-  if (error instanceof Problem) return [];
-  throw error;
 }
 
 const subscriptionMetrics = [

@@ -115,14 +115,11 @@ export function keptHeaders(asked: AskedPage, log: LogId): HeaderValues {
   };
 }
 
-/** The tag in `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
-export function keptTag(asked: AskedPage, ifNoneMatch: string): string | null {
-  return entityTags(ifNoneMatch).find((tag) => tag.endsWith(`.${question(asked)}"`)) ?? null;
-}
-
-/** Whether `tag` belongs to this life of the log. */
-export function isOf(tag: string, asked: AskedPage, log: LogId): boolean {
-  return tag === bareTag(tagOf(asked, log));
+/** The life of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
+export function keptLife(asked: AskedPage, ifNoneMatch: string): string | null {
+  const end = `.${question(asked)}"`;
+  const tag = entityTags(ifNoneMatch).find((one) => one.startsWith('"') && one.endsWith(end));
+  return tag?.slice(1, -end.length) ?? null;
 }
 
 /**
@@ -164,10 +161,5 @@ export function streamOf(
 
 /** The tags in `If-None-Match` (RFC 9110 §13.1.2), without the prefix `W/`, because the comparison is weak. */
 export function entityTags(header: string): readonly string[] {
-  return header.split(",").map(bareTag);
-}
-
-/** A tag without the prefix `W/`, which marks a weak tag. */
-function bareTag(tag: string): string {
-  return tag.trim().replace(/^W\//, "");
+  return header.split(",").map((tag) => tag.trim().replace(/^W\//, ""));
 }
