@@ -42,6 +42,14 @@ describe("the path of a stream", () => {
   });
 });
 
+test("only a read looks at the query", async () => {
+  const api = new Streams();
+  const statuses = [];
+  for (const method of ["PUT", "HEAD", "GET", "DELETE"])
+    statuses.push((await api.send(method, "/v1/stream/a?offset=x&b=1&b=2")).status);
+  expect(statuses).toEqual([201, 200, 400, 204]);
+});
+
 describe("every answer", () => {
   test.each([
     ["PUT", "a", 201],
