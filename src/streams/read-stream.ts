@@ -45,7 +45,7 @@ const readQuery = z.object({
 
 const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
 
-/** The limits of a page: records, and their encoded bytes, in whole batches. */
+/** A read sees every acknowledged write. A page has at most these records and encoded bytes, in whole batches. */
 const pages = { ...newest, timeout_ms: REQUEST_TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
 
 /** `GET`: reads current or new messages (§5.6 to §5.8). */
