@@ -1,9 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { download } from "../../src/backup/download.ts";
-import { encodePart, frame, type Part } from "../../src/backup/parts.ts";
+import { type End, encodePart, frame, type Head, type Part } from "../../src/backup/parts.ts";
 import { BackupFile } from "../../src/cli/backup/back-up.ts";
 import { Connection } from "../../src/client/connection.ts";
 import { pack } from "../../src/log/packed.ts";
@@ -18,11 +18,11 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-const head = (recoveryTerm = 0, since = 1): Part => ({ kind: "head", cluster: "main", since, recoveryTerm });
+const head = (recoveryTerm = 0, since = 1): Head => ({ kind: "head", cluster: "main", since, recoveryTerm });
 const rows = (after: number, upTo: number): Part => {
   return { kind: "rows", after: toIndex(after), upTo: toIndex(upTo), entries: [] };
 };
-const end: Part = { kind: "end", index: toIndex(2), at: 5 };
+const end: End = { kind: "end", index: toIndex(2), at: 5 };
 
 /** A cluster that gives these answers, one after the other. `asked` gets where each was to begin. */
 function clusterOf(answers: readonly (readonly Part[] | Response)[], asked: string[]): Connection {
@@ -43,14 +43,23 @@ const unreadable = (): Response => {
   return Response.json(problem, { status: 503, headers: { "Retry-After": "1" } });
 };
 
-const open = (): Promise<BackupFile> => BackupFile.open(join(directory, "file"), null);
+/** Opens the backup's file until the end of the test. */
+async function open(): Promise<BackupFile> {
+  const file = await BackupFile.open(join(directory, "file"), null);
+  onTestFinished(() => file.close());
+  return file;
+}
+
+function isOpen(path: string): boolean {
+  const { dev, ino } = statSync(path);
+  const held = readdirSync("/dev/fd").map((fd) => statSync(`/dev/fd/${fd}`, { throwIfNoEntry: false }));
+  return held.some((one) => one?.dev === dev && one.ino === ino);
+}
 
 test("a backup of several answers goes on after the last part, also in another run", async () => {
   const asked: string[] = [];
   const lost = clusterOf([[head(), rows(0, 1)], forbidden()], asked);
-  const file = await open();
-  await expect(download(lost, "main", file)).rejects.toThrow();
-  await file.close();
+  await expect(download(lost, "main", await open())).rejects.toThrow();
   const cluster = clusterOf(
     [
       [head(), rows(1, 2)],
@@ -88,7 +97,6 @@ test("archived records without the rows after them come again", async () => {
   writeFileSync(join(directory, "file"), Buffer.concat([...whole, encodePart(archived)]));
   const file = await open();
   expect(file.after).toBe(1);
-  await file.close();
   expect(readFileSync(join(directory, "file"))).toEqual(Buffer.concat(whole));
 });
 
@@ -99,6 +107,13 @@ test("a file that is no backup is left alone", async () => {
     await expect(open()).rejects.toThrow("not the beginning of a backup");
     expect(readFileSync(path, "utf8")).toBe(content);
   }
+});
+
+test("a file that can't continue the earlier backup is closed again", async () => {
+  const path = join(directory, "file");
+  writeFileSync(path, encodePart(head(1)));
+  await expect(BackupFile.open(path, { head: head(), end })).rejects.toThrow("of another cluster");
+  await expect.poll(() => isOpen(path), { timeout: 5_000 }).toBe(false);
 });
 
 test("a disk that fails is no lost connection", async () => {
@@ -121,7 +136,6 @@ test("a backup of several groups is refused, and not asked for again", async () 
   const file = await open();
   await expect(download(clusterOf([half], asked), "main", file)).rejects.toThrow("several Raft groups");
   expect(asked).toEqual(["0"]);
-  await file.close();
 });
 
 test("a first backup goes on if its connection breaks", async () => {
@@ -154,5 +168,4 @@ test("a page of another site is not called a damaged backup", async () => {
   const page = new Response("<h1>Sign in</h1>", { headers: { "Content-Type": "text/html" } });
   const file = await open();
   await expect(download(clusterOf([page], []), "main", file)).rejects.toThrow("not of Timberline");
-  await file.close();
 });

@@ -91,12 +91,26 @@ export class BackupFile implements Destination {
     // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
     const file = new BackupFile(handle, before);
+    try {
+      const length = await file.#readWholeParts(path);
+      if (length === 0 && (await handle.stat()).size > 0)
+        throw new Failure(`${path} is not the beginning of a backup. Delete it, or choose another name.`);
+      await handle.truncate(length);
+      return file;
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
+  }
+
+  /** Reads the parts that an earlier run has written. Returns their length, bytes. */
+  async #readWholeParts(path: string): Promise<number> {
     let [length, read] = [0, 0];
     try {
       for await (const payload of framesOf(createReadStream(path))) {
-        const part = decodePart(payload, file.head === null);
-        if (part.kind === "end" || (part.kind === "rows" && part.after !== file.after)) break;
-        file.#has(part);
+        const part = decodePart(payload, this.head === null);
+        if (part.kind === "end" || (part.kind === "rows" && part.after !== this.after)) break;
+        this.#has(part);
         read += frame(payload).length;
         // Archived parts belong to the rows that follow them. If those rows are missing, the server sends the parts again.
         if (part.kind !== "archived") length = read;
@@ -104,12 +118,7 @@ export class BackupFile implements Destination {
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
     }
-    if (length === 0 && (await handle.stat()).size > 0) {
-      await handle.close();
-      throw new Failure(`${path} is not the beginning of a backup. Delete it, or choose another name.`);
-    }
-    await handle.truncate(length);
-    return file;
+    return length;
   }
 
   async append(payload: Uint8Array, part: Part): Promise<void> {
@@ -118,9 +127,8 @@ export class BackupFile implements Destination {
   }
 
   /** Resolves once the whole file is on the disk. */
-  async close(): Promise<void> {
-    await this.#file.sync();
-    await this.#file.close();
+  close(): Promise<void> {
+    return this.#file.sync().finally(() => this.#file.close());
   }
 
   #has(part: Part): void {
