@@ -2,11 +2,11 @@ import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { crashLeader } from "../../src/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
@@ -27,6 +27,21 @@ function file(name: string, content: string | Uint8Array): string {
 const numbers = (count: number): string => Array.from({ length: count }, (_, i) => `${i}\n`).join("");
 
 const described = (log: string) => new Timberline({ url: cluster.url }).log(log).describe();
+
+/** An address of the cluster at which only a producer's first batch gets an answer. So a longer append can't end. */
+async function onlyFirstBatch(): Promise<string> {
+  const proxy = createServer((asked, response) => {
+    const { method, url, headers } = asked;
+    const passed = request(`${cluster.url}${url}`, { method, headers }, (answer) => {
+      if (Number(headers["producer-seq"]) > 0) answer.resume();
+      else answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
+    });
+    asked.pipe(passed).on("error", () => response.destroy());
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void proxy.close());
+  await once(proxy, "listening");
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
 
 describe("append and read", () => {
   test("give back the bytes of any files, one after the other", async () => {
@@ -98,7 +113,8 @@ describe("append and read", () => {
 
   test("an append goes on where it was interrupted, and each line is stored once", async () => {
     const path = file("long", numbers(20_000));
-    const first = program.start("append", "once", "--", path);
+    const variables = { TIMBERLINE_URL: await onlyFirstBatch(), npm_lifecycle_event: "npx" };
+    const first = new Program(cluster.directory, variables).start("append", "once", "--", path);
     await first.until("stderr", /go on with:\n/);
     first.child.kill("SIGINT");
     const { code, stderr } = await first.ended;
