@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import type { ClusterStatus } from "../client/cluster-status.ts";
@@ -6,7 +6,7 @@ import { Connection } from "../client/connection.ts";
 import { isProblem, type Problem } from "../client/errors.ts";
 import type { Attempt } from "../client/options.ts";
 import { Timberline } from "../client/timberline.ts";
-import { addressIn } from "../local/data-lock.ts";
+import { addressIn, readJson, replaceJson } from "../local/data-lock.ts";
 import { healthOf, lacksMajority } from "../wording/health.ts";
 import { type GlobalOptions, globalOptions } from "./command.ts";
 import { Failure, sentenceOf } from "./failure.ts";
@@ -160,24 +160,14 @@ function contextsFile(): string {
 }
 
 export function readContexts(): Contexts {
-  const file = contextsFile();
-  try {
-    return JSON.parse(readFileSync(file, "utf8")) as Contexts;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return { current: null, contexts: {} };
-    throw new Failure(`${file} can't be read: ${(error as Error).message}`);
-  }
+  return readJson<Contexts>(contextsFile()) ?? { current: null, contexts: {} };
 }
 
-/**
- * Saves the contexts. Only the owner can read the file, because it may have tokens. A crash leaves the old file or the new one.
- */
+/** Saves the contexts. Only the owner can read the file, because it may have tokens. */
 export function writeContexts(contexts: Contexts): void {
   const file = contextsFile();
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  const next = `${file}.${process.pid}`;
-  writeFileSync(next, `${JSON.stringify(contexts, null, 2)}\n`, { mode: 0o600 });
-  renameSync(next, file);
+  replaceJson(file, contexts, 0o600);
 }
 
 /** A context by its name. Throws `Failure` if there is none. */

@@ -24,14 +24,13 @@ export interface DataDirectory {
 }
 
 /**
- * Locks a data directory for this process, and creates it if it is missing. Throws if another process has
- * the lock, or if the directory holds a cluster of another size. `wanted` is the number of nodes; null: the stored number, or 3
- * for a new directory.
+ * Locks a data directory for this process, and creates it if it is missing. Throws if another process has the lock, or if the
+ * directory holds a cluster of another size. `wanted` is the number of nodes; null: the stored number, or 3 for a new directory.
  */
 export function lockDataDirectory(directory: string, wanted: number | null): DataDirectory {
   makeDirectory(directory);
   const file = join(directory, "cluster.json");
-  const manifest = readManifest(file);
+  const manifest = readJson<Manifest>(file);
   const lock = takeFileLock(join(directory, "lock"));
   if (lock === null) {
     const by = manifest === null ? "" : ` (process ${manifest.pid})`;
@@ -47,14 +46,8 @@ export function lockDataDirectory(directory: string, wanted: number | null): Dat
     );
   }
   let kept = nodesBefore;
-  // Commands may read the file at any moment, so it is replaced in one step.
-  const note = (url: string | null): void => {
-    writeFileSync(
-      `${file}.next`,
-      `${JSON.stringify({ nodes: kept, pid: process.pid, url } satisfies Manifest)}\n`,
-    );
-    renameSync(`${file}.next`, file);
-  };
+  const note = (url: string | null): void =>
+    replaceJson(file, { nodes: kept, pid: process.pid, url } satisfies Manifest);
   note(null);
   return {
     path: directory,
@@ -73,7 +66,7 @@ export function lockDataDirectory(directory: string, wanted: number | null): Dat
 
 /** Where the cluster in a data directory serves; null: it does not run. Undefined: the directory has no cluster. */
 export function addressIn(directory: string): string | null | undefined {
-  const manifest = readManifest(join(directory, "cluster.json"));
+  const manifest = readJson<Manifest>(join(directory, "cluster.json"));
   if (manifest === null || manifest.nodes === null) return undefined;
   return manifest.url !== null && isRunning(manifest.pid) ? manifest.url : null;
 }
@@ -98,13 +91,21 @@ function makeDirectory(directory: string): void {
   }
 }
 
-function readManifest(path: string): Manifest | null {
+/** The value in a JSON file; null if there is no such file. */
+export function readJson<T>(path: string): T | null {
   try {
-    return JSON.parse(readFileSync(path, "utf8")) as Manifest;
+    return JSON.parse(readFileSync(path, "utf8")) as T;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw new Error(`${path} can't be read: ${(error as Error).message}`);
   }
+}
+
+/** Replaces a JSON file in one step, because other processes may read it at any moment, and this one may crash. */
+export function replaceJson(path: string, value: object, mode?: number): void {
+  const next = `${path}.${process.pid}`;
+  writeFileSync(next, `${JSON.stringify(value, null, 2)}\n`, { mode });
+  renameSync(next, path);
 }
 
 /**
