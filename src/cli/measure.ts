@@ -9,19 +9,16 @@ export interface Measured {
   readonly slowMs: number;
 }
 
-/** Sends requests for a while, `writers` at a time. Ends early if the signal is aborted, or a request fails. */
+/** Sends requests, `writers` at a time. `goesOn` is asked before each request. Throws if a request fails. */
 export async function measure(
-  {
-    writers,
-    forMs,
-    signal,
-  }: { readonly writers: number; readonly forMs: number; readonly signal: AbortSignal },
+  writers: number,
+  goesOn: (passedMs: number) => boolean,
   request: () => Promise<unknown>,
 ): Promise<Measured> {
   const tookMs: number[] = [];
   const startedAt = performance.now();
   const write = async (): Promise<void> => {
-    while (!signal.aborted && performance.now() < startedAt + forMs) {
+    while (goesOn(performance.now() - startedAt)) {
       const sentAt = performance.now();
       await request();
       tookMs.push(performance.now() - sentAt);

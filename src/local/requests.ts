@@ -47,6 +47,14 @@ export async function attempt(url: URL, init: RequestInit, signal: AbortSignal) 
   }
 }
 
+/** Sends a request once, and returns the JSON of the answer. Throws if it is refused. */
+export async function askOnce<T>(url: URL, token: string | undefined, init: RequestInit): Promise<T> {
+  const response = await fetch(url, { ...init, headers: bearer(token) });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${url.pathname} answered ${response.status}.`);
+  return JSON.parse(text) as T;
+}
+
 const POLL_MS = 20;
 const LEADER_PATIENCE_MS = 30_000;
 
@@ -125,10 +133,7 @@ export class Platform {
     await this.#ask("POST", "move", name);
   }
 
-  async #ask(method: string, path: string, body: string | null): Promise<Usage> {
-    const init = { method, body, headers: bearer(this.#token) };
-    const response = await fetch(new URL(controlPath + path, this.#url), init);
-    if (!response.ok) throw new Error(`The strict runtime answered ${response.status} to ${method} ${path}`);
-    return (await response.json()) as Usage;
+  #ask(method: string, path: string, body: string | null): Promise<Usage> {
+    return askOnce(new URL(controlPath + path, this.#url), this.#token, { method, body });
   }
 }

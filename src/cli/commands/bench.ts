@@ -25,11 +25,11 @@ export const bench = command({
     const stop = new AbortController();
     const release = onInterrupt(() => stop.abort());
     say(`Appending and reading, ${exactSpan(time)} each.`);
-    const load = { writers, forMs: time, signal: stop.signal };
+    const goesOn = (passedMs: number): boolean => passedMs < time && !stop.signal.aborted;
     const data = "x".repeat(size);
     const both = async () => ({
-      appends: await measure(load, () => log.append({ data })),
-      reads: await measure(load, () => log.page({ from: { last: 1 } })),
+      appends: await measure(writers, goesOn, () => log.append({ data })),
+      reads: await measure(writers, goesOn, () => log.page({ from: { last: 1 } })),
     });
     const { appends, reads } = await both().finally(() => log.delete());
     release();

@@ -1,6 +1,6 @@
 import type { ClusterMember } from "../../client/cluster-status.ts";
 import { pause } from "../../client/pause.ts";
-import { bearer } from "../../local/requests.ts";
+import { askOnce } from "../../local/requests.ts";
 import { type Act, type ProbeOrder, perform, probedLog, trialPaths } from "../../rehearsal/protocol.ts";
 import { count, rounded, span } from "../../wording/text.ts";
 import { type Measured, measure } from "../measure.ts";
@@ -118,13 +118,9 @@ export async function throughput({ client, writers: most, signal }: Trial): Prom
   await log.create({}, { signal });
   const levels: Level[] = [];
   for (const writers of levelsUpTo(most)) {
-    const enough = new AbortController();
     let left = writers * appendsOfWriter;
-    const result = await measure({ writers, forMs: Number.POSITIVE_INFINITY, signal: enough.signal }, () => {
-      left -= 1;
-      if (left === 0) enough.abort();
-      return perform(log, "append", signal);
-    });
+    const goesOn = (): boolean => left-- > 0;
+    const result = await measure(writers, goesOn, () => perform(log, "append", signal));
     levels.push({ ...result, writers });
   }
   return [measured("appends a second", throughputText(levels))];
@@ -157,16 +153,8 @@ const probe = async (trial: Trial, what: ProbeOrder): Promise<number> =>
   Number(await order(trial, trialPaths.probe, what));
 
 /** Asks the trial Worker, once: a repeated reset would hit the node's next instance. */
-async function order({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
-  const response = await fetch(`${url}${path}`, {
-    method: "POST",
-    headers: bearer(token),
-    body: JSON.stringify(json),
-    signal,
-  });
-  if (response.ok) return response.json();
-  await response.body?.cancel();
-  throw new Error(`${path} answered ${response.status}.`);
+function order({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
+  return askOnce(new URL(url + path), token, { method: "POST", body: JSON.stringify(json), signal });
 }
 
 async function timed(action: () => Promise<unknown>): Promise<number> {
