@@ -8,7 +8,7 @@ import type { MiniflareOptions } from "miniflare";
 import { optionsFrom } from "../node/options.ts";
 import { type Conditions, refusalNotice } from "../strict/rules.ts";
 import { loadMiniflare } from "./miniflare.ts";
-import { strictModules } from "./worker-script.ts";
+import { modulesOf } from "./worker-script.ts";
 
 const HOST = "127.0.0.1";
 
@@ -95,17 +95,6 @@ function withoutSignalHandlers<T>(create: () => T): T {
   return created;
 }
 
-async function manifestOf({ script, objects, strict = {} }: RuntimeOptions) {
-  const around = strict === false ? {} : await strictModules(Object.values(objects), strict);
-  const modules = Object.entries({ ...around, "worker.js": script });
-  return {
-    mainModule: strict === false ? "worker.js" : "main.js",
-    modules: Object.fromEntries(
-      modules.map(([name, contents]) => [name, { type: "esm" as const, contents }]),
-    ),
-  };
-}
-
 async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
   const { name, objects, buckets = [], onLog = printLog } = options;
   const classes = Object.values(objects);
@@ -129,7 +118,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
           name,
           compatibilityDate: options.compatibilityDate,
           compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
-          manifest: await manifestOf(options),
+          manifest: await modulesOf(options.script, classes, options.strict),
           env: {
             ...textBindings(options.vars),
             ...objectBindings(name, objects),

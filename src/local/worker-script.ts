@@ -15,8 +15,15 @@ export function trialScript(): Promise<string> {
   return ownScript("rehearsal/worker");
 }
 
-/** The modules that wrap `worker.js` and its `classes` in the strict runtime. `main.js` is the entry point. */
-export async function strictModules(classes: readonly string[], conditions: Conditions) {
+/** A Worker's modules for Miniflare. Unless `conditions` is false, they wrap it and its `classes` in the strict runtime. */
+export async function modulesOf(
+  script: string,
+  classes: readonly string[],
+  conditions: Conditions | false = {},
+) {
+  const esm = (contents: string) => ({ type: "esm" as const, contents });
+  const own = { "worker.js": esm(script) };
+  if (conditions === false) return { mainModule: "worker.js", modules: own };
   const main = [
     'import { strictObject, strictWorker } from "./strict.js";',
     'import * as program from "./worker.js";',
@@ -24,7 +31,8 @@ export async function strictModules(classes: readonly string[], conditions: Cond
     ...classes.map((name) => `export const ${name} = strictObject(program.${name});`),
     `export default strictWorker(program.default, ${JSON.stringify(conditions)});`,
   ];
-  return { "main.js": main.join("\n"), "strict.js": await ownScript("strict/strict") };
+  const around = { "main.js": esm(main.join("\n")), "strict.js": esm(await ownScript("strict/strict")) };
+  return { mainModule: "main.js", modules: { ...around, ...own } };
 }
 
 /** A module of `src/` with all that it imports. The build of the installed package has bundled it already. */

@@ -1,4 +1,4 @@
-import { type Destination, download } from "../backup/download.ts";
+import { download } from "../backup/download.ts";
 import { frame, type Head, type Part, Pieces } from "../backup/parts.ts";
 import { Connection } from "../client/connection.ts";
 import { Timberline } from "../client/timberline.ts";
@@ -37,11 +37,32 @@ function keptOf({ BACKUPS_KEEP: text = "30" }: Env): number {
   throw new Error(`BACKUPS_KEEP must be a whole number from 1 to ${keptMax}, but is "${text}".`);
 }
 
+/** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
+const pieceBytes = 8_388_608;
+
+/** Writes a backup to a bucket. It appears there only once it is complete. */
 async function backUp(connection: Connection, cluster: string, bucket: R2Bucket, at: number): Promise<void> {
-  const upload = new Upload(await bucket.createMultipartUpload(keyOf(cluster, at)));
+  const upload = await bucket.createMultipartUpload(keyOf(cluster, at));
+  const waiting = new Pieces();
+  const uploaded: R2UploadedPart[] = [];
+  const send = async (size: number): Promise<void> => {
+    const piece = waiting.take(size);
+    if (piece !== null && size > 0) uploaded.push(await upload.uploadPart(uploaded.length + 1, piece));
+  };
+  const destination = {
+    head: null as Head | null,
+    after: 0,
+    async append(payload: Uint8Array, part: Part): Promise<void> {
+      waiting.push(frame(payload));
+      if (part.kind === "head") this.head = part;
+      if (part.kind === "rows") this.after = part.upTo;
+      while (waiting.length >= pieceBytes) await send(pieceBytes);
+    },
+  };
   try {
-    await download(connection, cluster, upload);
-    await upload.complete();
+    await download(connection, cluster, destination);
+    await send(waiting.length);
+    await upload.complete(uploaded);
   } catch (error) {
     // Otherwise the uploaded parts would be billed until the bucket drops them, after a week.
     await upload.abort();
@@ -66,42 +87,4 @@ async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promi
   const old = keys.slice(0, -kept);
   // R2 refuses an empty list of keys.
   if (old.length > 0) await bucket.delete(old);
-}
-
-/** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
-const pieceBytes = 8_388_608;
-
-/** A backup that is written to a bucket. It appears there only once it is complete. */
-class Upload implements Destination {
-  readonly #upload: R2MultipartUpload;
-  readonly #waiting = new Pieces();
-  readonly #uploaded: R2UploadedPart[] = [];
-  head: Head | null = null;
-  after = 0;
-
-  constructor(upload: R2MultipartUpload) {
-    this.#upload = upload;
-  }
-
-  async append(payload: Uint8Array, part: Part): Promise<void> {
-    this.#waiting.push(frame(payload));
-    if (part.kind === "head") this.head = part;
-    if (part.kind === "rows") this.after = part.upTo;
-    while (this.#waiting.length >= pieceBytes) await this.#send(pieceBytes);
-  }
-
-  async complete(): Promise<void> {
-    await this.#send(this.#waiting.length);
-    await this.#upload.complete(this.#uploaded);
-  }
-
-  abort(): Promise<void> {
-    return this.#upload.abort();
-  }
-
-  async #send(size: number): Promise<void> {
-    const piece = this.#waiting.take(size);
-    if (piece !== null && size > 0)
-      this.#uploaded.push(await this.#upload.uploadPart(this.#uploaded.length + 1, piece));
-  }
 }
