@@ -1,6 +1,6 @@
 import { lowered } from "../soft-invariant.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
-import type { Backlog, Batch, Numbering } from "./backlog.ts";
+import { Backlog, type Batch, type Gathering, type Identity, Numbering } from "./backlog.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./errors.ts";
 import { isUnfit, leavesOpen } from "./failure.ts";
@@ -51,9 +51,9 @@ const patienceMs = 30_000;
  * get numbers of a new epoch. The log then refuses any batch of the old epoch that arrives late.
  */
 export class Delivery {
+  readonly backlog: Backlog;
   readonly #connection: Connection;
   readonly #log: string;
-  readonly #backlog: Backlog;
   readonly #numbering: Numbering;
   readonly #signal: AbortSignal;
   #isAtWork = false;
@@ -64,18 +64,14 @@ export class Delivery {
   /** The first failure that was not thrown yet. */
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(
-    connection: Connection,
-    log: string,
-    backlog: Backlog,
-    numbering: Numbering,
-    signal: AbortSignal,
-  ) {
+  /** The signal ends the delivery at once. */
+  constructor(connection: Connection, log: string, options: Identity & Gathering, signal: AbortSignal) {
+    this.backlog = new Backlog(options, () => this.#wake());
     this.#connection = connection;
     this.#log = log;
-    this.#backlog = backlog;
-    this.#numbering = numbering;
+    this.#numbering = new Numbering({ ...options });
     this.#signal = signal;
+    signal.addEventListener("abort", () => this.#wake(), { once: true });
   }
 
   get hasEnded(): boolean {
@@ -95,13 +91,13 @@ export class Delivery {
   }
 
   /** Appends the batches that are ready. */
-  wake(): void {
+  #wake(): void {
     if (this.#session !== null) this.#send(this.#session);
     if (!this.#isAtWork) void this.#work();
   }
 
   async #work(): Promise<void> {
-    const { batches } = this.#backlog;
+    const { batches } = this.backlog;
     this.#isAtWork = true;
     try {
       while (batches.length > 0) {
@@ -163,7 +159,7 @@ export class Delivery {
       clearInterval(watch);
       socket.close();
       const isRefused = answer?.kind === "error" && saysNothingHappened(answer.problem);
-      for (const batch of this.#backlog.batches.slice(isRefused ? 1 : 0, session.sent))
+      for (const batch of this.backlog.batches.slice(isRefused ? 1 : 0, session.sent))
         batch.isUncertain = true;
     }
   }
@@ -181,7 +177,7 @@ export class Delivery {
   }
 
   #next({ socket, sent, requests_max, characters_max, message_characters_max }: Session): Batch | undefined {
-    const { batches } = this.#backlog;
+    const { batches } = this.backlog;
     const next = batches[sent];
     if (next?.isReady !== true) return undefined;
     const bytes = batches.slice(0, sent).reduce((sum, batch) => sum + batch.bytes, next.bytes);
@@ -197,7 +193,7 @@ export class Delivery {
    * this, because over HTTP the server may have tried twice.
    */
   #assertOwn({ duplicate }: Appended): void {
-    if (!duplicate || this.#backlog.batches[0]?.isUncertain !== false) return;
+    if (!duplicate || this.backlog.batches[0]?.isUncertain !== false) return;
     const detail = "Another producer of this name has the same epoch.";
     const { epoch } = this.#numbering.batch(0);
     throw new TimberlineError({ kind: "stale-producer-epoch", status: 403, detail, epoch });
@@ -207,7 +203,7 @@ export class Delivery {
   #watch(socket: Socket<SessionAnswer>): ReturnType<typeof setInterval> {
     let oldest: Batch | undefined;
     return setInterval(() => {
-      const [first] = this.#backlog.batches;
+      const [first] = this.backlog.batches;
       if (first !== undefined && first === oldest) socket.close();
       oldest = first;
     }, patienceMs);
@@ -230,7 +226,7 @@ export class Delivery {
   #stored(appended: Appended): void {
     this.#connection.saw(appended.index);
     this.#numbering.advance();
-    this.#backlog.shift()?.pass(appended);
+    this.backlog.shift()?.pass(appended);
   }
 
   /** Handles a refusal of the first batch. Throws the error if it ends the producer. */
@@ -239,10 +235,10 @@ export class Delivery {
     if (isProblem(error, "batch-trimmed")) {
       // The batch was stored, but its place is no longer known.
       numbering.advance();
-      this.#backlog.shift()?.fail(error);
+      this.backlog.shift()?.fail(error);
       return;
     }
-    for (const batch of this.#backlog.batches) batch.isUncertain = false;
+    for (const batch of this.backlog.batches) batch.isUncertain = false;
     if (isUnfit(error)) {
       this.#fail(error);
       numbering.renew();
@@ -259,14 +255,14 @@ export class Delivery {
   #stop(error: unknown): void {
     const cause = error instanceof OutcomeUnknownError ? error.cause : error;
     this.#end ??= { error: cause };
-    for (const { isUncertain } of this.#backlog.batches.slice())
+    for (const { isUncertain } of this.backlog.batches.slice())
       this.#fail(isUncertain ? new OutcomeUnknownError(cause) : cause);
   }
 
   /** Makes the first batch fail. */
   #fail(error: unknown): void {
     this.note(error);
-    this.#backlog.shift()?.fail(error);
+    this.backlog.shift()?.fail(error);
   }
 }
 

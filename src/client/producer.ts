@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AppendOptions } from "./appending.ts";
-import { Backlog, type Gathering, type Identity, Numbering, type Place } from "./backlog.ts";
+import type { Backlog, Gathering, Identity, Place } from "./backlog.ts";
 import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
@@ -37,11 +37,9 @@ export class Producer<In = unknown> implements AsyncDisposable {
   constructor(connection: Connection, log: string, schema: Schema<In>, options: ProducerOptions) {
     const { signal: done } = this.#done;
     const signal = options.signal === undefined ? done : AbortSignal.any([options.signal, done]);
-    const wake = (): void => this.#delivery.wake();
     this.#schema = schema;
-    this.#backlog = new Backlog(options, wake);
-    this.#delivery = new Delivery(connection, log, this.#backlog, new Numbering({ ...options }), signal);
-    signal.addEventListener("abort", wake, { once: true });
+    this.#delivery = new Delivery(connection, log, options, signal);
+    this.#backlog = this.#delivery.backlog;
   }
 
   /**
@@ -61,7 +59,10 @@ export class Producer<In = unknown> implements AsyncDisposable {
       text = encodeRecord(this.#schema, record);
     } catch (error) {
       this.#delivery.note(error);
-      return rejected(error);
+      const rejected = Promise.reject(error);
+      // Nobody needs to handle this rejection, because `flush` throws the error too.
+      rejected.catch(() => {});
+      return rejected;
     }
     this.#isClosed = options?.close === true;
     return this.#backlog.add(text, this.#isClosed);
@@ -112,11 +113,4 @@ export class Producer<In = unknown> implements AsyncDisposable {
     while (this.#backlog.isFull) await this.#backlog.batches[0]?.settled();
     if (this.#delivery.hasEnded) await this.flush();
   }
-}
-
-/** A rejection that nobody needs to handle. */
-function rejected(error: unknown): Promise<never> {
-  const promise = Promise.reject(error);
-  promise.catch(() => {});
-  return promise;
 }

@@ -139,17 +139,15 @@ type Pages<Json> = (signal: AbortSignal) => AsyncGenerator<readonly LogRecord<Js
 
 /** Records for `for await`, or as a `ReadableStream`. Each use reads from the beginning again. */
 export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
-  readonly #begin: Pages<Json>;
-  readonly #signal: AbortSignal | undefined;
+  readonly #iterate: () => PagedIterator<Json>;
 
   /** `signal` comes from the caller. Its abort also ends the reading. */
   constructor(begin: Pages<Json>, signal?: AbortSignal) {
-    this.#begin = begin;
-    this.#signal = signal;
+    this.#iterate = () => new PagedIterator(begin, signal);
   }
 
   [Symbol.asyncIterator](): AsyncIterableIterator<LogRecord<Json>, undefined, undefined> {
-    return new PagedIterator(this.#begin, this.#signal);
+    return this.#iterate();
   }
 
   /**
@@ -157,7 +155,7 @@ export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
    * @example const reader = log.tail().stream().getReader();
    */
   stream(): ReadableStream<LogRecord<Json>> {
-    const records = new PagedIterator(this.#begin, this.#signal);
+    const records = this.#iterate();
     return new ReadableStream(
       {
         async pull(controller) {
