@@ -109,7 +109,7 @@ export class Connection {
       headers: { ...question.headers, "Content-Type": "application/json" },
       body: JSON.stringify(json),
     };
-    return camelCased(await this.json({ method, path, ...question, ...body })) as T;
+    return camelCased<T>(await this.json({ method, path, ...question, ...body }));
   }
 
   /** All items of a list that the API gives in pages. `name` is the field that holds them. */

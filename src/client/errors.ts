@@ -52,7 +52,7 @@ export function problemIn(body: unknown, status: number): Problem | null {
   const { type, detail, ...rest } = Object(body) as Readonly<Record<string, unknown>>;
   const kind = /^(?:.*\/)?problems\/([\w-]+)$/.exec(String(type))?.[1];
   if (kind === undefined) return null;
-  return { ...(camelCased(rest) as object), kind, status, detail } as Problem;
+  return { ...camelCased<object>(rest), kind, status, detail } as Problem;
 }
 
 /** The refusal in an answer about subscriptions; null: there is none. Such answers follow the Durable Streams protocol. */
@@ -60,7 +60,7 @@ export function refusalIn(body: unknown, status: number): Problem | null {
   const { code, message, ...facts } = Object(Object(body).error) as Readonly<Record<string, unknown>>;
   if (typeof code !== "string") return null;
   const kind = code === "FENCED" ? "wake-over" : code.toLowerCase().replaceAll("_", "-");
-  return { ...(camelCased(facts) as object), kind, status, detail: message } as Problem;
+  return { ...camelCased<object>(facts), kind, status, detail: message } as Problem;
 }
 
 interface Configured {
@@ -149,22 +149,16 @@ export type Problem = {
 
 export type ProblemKind = Problem["kind"];
 
-type Camel<Name> = Name extends `${infer First}_${infer Rest}` ? `${First}${Capitalize<Camel<Rest>>}` : Name;
-
-/** A value of the API with its field names as in JavaScript: `fencing_token` is `fencingToken`. */
-export type CamelCased<T> = T extends readonly (infer Item)[]
-  ? readonly CamelCased<Item>[]
-  : T extends object
-    ? { readonly [Name in keyof T as Camel<Name>]: CamelCased<T[Name]> }
-    : T;
-
-/** Renames the fields of a value. Don't use it for records, whose names belong to the user. */
-export function camelCased<T>(value: T): CamelCased<T> {
-  if (Array.isArray(value)) return value.map(camelCased) as CamelCased<T>;
-  if (typeof value !== "object" || value === null) return value as CamelCased<T>;
+/**
+ * A value of the API with its field names as in JavaScript: `fencing_token` is `fencingToken`. Don't use it for records, whose
+ * names belong to the user.
+ */
+export function camelCased<T>(value: unknown): T {
+  if (Array.isArray(value)) return value.map(camelCased) as T;
+  if (typeof value !== "object" || value === null) return value as T;
   const renamed = Object.entries(value).map(([name, member]) => [
     name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
     camelCased(member),
   ]);
-  return Object.fromEntries(renamed) as CamelCased<T>;
+  return Object.fromEntries(renamed) as T;
 }

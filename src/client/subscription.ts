@@ -1,5 +1,5 @@
 import type { Connection } from "./connection.ts";
-import { type CamelCased, isProblem } from "./errors.ts";
+import { isProblem } from "./errors.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
 
 /** Which logs a subscription follows, and whom it wakes: a webhook, or workers that follow `wakeLog` and claim. */
@@ -140,7 +140,7 @@ export class Subscription {
   async claim(worker: string, options: Signalled = {}): Promise<Wake | null> {
     const path = `${this.#path}/claim`;
     try {
-      const claim = await this.#connection.ask<Woken>("POST", path, { json: { worker }, ...options });
+      const claim = await this.#connection.ask<WakeReport>("POST", path, { json: { worker }, ...options });
       return new Wake(claim, this.#connection, this.id, "ack");
     } catch (error) {
       if (isProblem(error, "no-pending-work", "already-claimed")) return null;
@@ -179,20 +179,18 @@ export interface WokenLog {
   readonly until: number;
 }
 
-/** A wake as the API gives it. */
+/** A wake as the API gives it, and the token for its acknowledgements. */
 export interface WakeReport {
-  readonly wake_id: string;
+  readonly wakeId: string;
   readonly generation: number;
   readonly streams: readonly {
     readonly path: string;
-    readonly acked_offset: string;
-    readonly tail_offset: string;
-    readonly has_pending: boolean;
+    readonly ackedOffset: string;
+    readonly tailOffset: string;
+    readonly hasPending: boolean;
   }[];
+  readonly token: string;
 }
-
-/** A wake, and the token for its acknowledgements. */
-type Woken = CamelCased<WakeReport> & { readonly token: string };
 
 /** Work that a subscription gives to one worker. Others get it if this worker neither ends nor prolongs the wake in time. */
 export class Wake {
@@ -209,7 +207,7 @@ export class Wake {
   readonly #token: string;
 
   /** Acknowledgements are sent to `route`, below the subscription's path. */
-  constructor(report: Woken, connection: Connection, subscription: string, route: "ack" | "callback") {
+  constructor(report: WakeReport, connection: Connection, subscription: string, route: "ack" | "callback") {
     this.subscription = subscription;
     this.id = report.wakeId;
     this.generation = report.generation;

@@ -32,10 +32,10 @@ interface KeySet {
 /** The fetched key sets, by their addresses. */
 const keySets = new Map<string, KeySet>();
 
-interface Notification extends WakeReport {
-  readonly subscription_id: string;
-  readonly webhook_url: string;
-  readonly callback_token: string;
+interface Notification extends Omit<WakeReport, "token"> {
+  readonly subscriptionId: string;
+  readonly webhookUrl: string;
+  readonly callbackToken: string;
 }
 
 /** The options of the client, and which calls a webhook expects. */
@@ -65,7 +65,7 @@ export async function verifyWebhook(request: Request, options: WebhookOptions): 
   const key = await keyOf(connection, part("kid"));
   if (key === undefined) throw invalid("names an unknown key");
   if (!(await isSignature(part("ed25519"), key, `${time}.${body}`))) throw invalid("does not match the body");
-  const call = camelCased(JSON.parse(body) as Notification);
+  const call = camelCased<Notification>(JSON.parse(body));
   if (call.subscriptionId !== options.subscription)
     throw invalid(`is for the subscription ${call.subscriptionId}, not for ${options.subscription}`);
   const address = options.webhook ?? request.url;

@@ -19,7 +19,7 @@ import type {
   Region,
 } from "../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../src/client/consumer.ts";
-import { type CamelCased, camelCased, type Problem, problemIn } from "../../src/client/errors.ts";
+import { camelCased, type Problem, problemIn } from "../../src/client/errors.ts";
 import type { LogChanged } from "../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../src/client/log-description.ts";
 import type { SubscriptionReport, WakeReport } from "../../src/client/subscription.ts";
@@ -35,6 +35,15 @@ import type {
   subscriptionOutput,
   subscriptionsOutput,
 } from "../../src/streams/subscriptions/output.ts";
+
+type Camel<Name> = Name extends `${infer First}_${infer Rest}` ? `${First}${Capitalize<Camel<Rest>>}` : Name;
+
+/** What `camelCased` makes of a type. */
+type CamelCased<T> = T extends readonly (infer Item)[]
+  ? readonly CamelCased<Item>[]
+  : T extends object
+    ? { readonly [Name in keyof T as Camel<Name>]: CamelCased<T[Name]> }
+    : T;
 
 type Told<Schema extends z.ZodType> = CamelCased<z.infer<Schema>>;
 
@@ -54,15 +63,15 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Told<typeof subscriptionsOutput>["subscriptions"][number]>().toExtend<
     Omit<SubscriptionReport, "streams">
   >();
-  expectTypeOf<z.infer<typeof claimOutput>>().toExtend<WakeReport>();
-  expectTypeOf<z.infer<typeof notificationOutput>>().toExtend<WakeReport>();
+  expectTypeOf<Told<typeof claimOutput>>().toExtend<WakeReport>();
+  expectTypeOf<Told<typeof notificationOutput>>().toExtend<Omit<WakeReport, "token">>();
   expectTypeOf<Region>().toEqualTypeOf<ServedRegion>();
 });
 
 it("the client explains each field of a member in the API's words", () => {
   const source = readFileSync("src/client/cluster-status.ts", "utf8");
   const helps = Object.entries(memberFacts).map(([name, { help }]) => [name, help] as const);
-  for (const [name, help] of Object.entries(camelCased(Object.fromEntries(helps))))
+  for (const [name, help] of Object.entries(camelCased<object>(Object.fromEntries(helps))))
     expect(source).toContain(`/** ${help} */\n  readonly ${name}?:`);
 });
 
