@@ -120,12 +120,8 @@ export class TimberlineDeliverer extends DurableObject<Env> {
 
   /** Loads the code of the subscriptions on first use, so that a new isolate starts faster. */
   async #served(): Promise<Subscriptions> {
-    const module = await import("./subscriptions.ts");
-    this.#subscriptions ??= this.#make(module);
-    return this.#subscriptions;
-  }
-
-  #make({ Subscriptions }: typeof import("./subscriptions.ts")): Subscriptions {
+    const { Subscriptions } = await import("./subscriptions.ts");
+    if (this.#subscriptions !== null) return this.#subscriptions;
     const cluster = this.#cluster;
     const { api, begin } = ownCalls(this.env);
     const { now, random } = api.world;
@@ -133,11 +129,9 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     const { kv } = this.ctx.storage;
     const note = (name: Note, text: string): void => kv.put(name, text);
     const noted = (name: Note): string | null => kv.get<string>(name) ?? null;
-    return new Subscriptions(
-      backingOf(api, cluster, begin),
-      { now, random, arm, note, noted },
-      tenantShareOf(this.env),
-    );
+    const around = { now, random, arm, note, noted };
+    this.#subscriptions = new Subscriptions(backingOf(api, cluster, begin), around, tenantShareOf(this.env));
+    return this.#subscriptions;
   }
 
   /** Sets the alarm, and stores the cluster's name: in an alarm, an object does not know its own name. */

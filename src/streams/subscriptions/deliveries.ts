@@ -32,27 +32,27 @@ const callsPerHostMax = 4;
 /** The most calls of one tenant: half of all connections. */
 const callsPerTenantMax = 3;
 
-interface DeliveryParts {
+/** What deliveries and operations work with. Each of the two has its own shares, and charges its lookups to them. */
+export interface WorkParts {
   readonly backing: Backing;
   readonly streams: StreamLookup;
   readonly keys: Keyring;
   readonly pace: Pace;
+  readonly around: RegistryParts;
 }
 
 /** Looks for work, wakes the subscriptions that have some, and delivers the wakes. The replicated state says what is due. */
 export class Deliveries {
   readonly #registry: Registry;
-  readonly #parts: DeliveryParts;
-  readonly #around: RegistryParts;
-  /** Calls under way, by the keys of `boundsOf`. */
-  readonly #calls = new Map<string, number>();
+  readonly #parts: WorkParts;
+  /** The bounds of the calls under way: each call adds its own. */
+  readonly #calls = new Set<Bound>();
   /** Subscriptions that wait for a call to end, in their order. */
   readonly #queue = new Set<KnownSubscription>();
 
-  constructor(registry: Registry, parts: DeliveryParts, around: RegistryParts) {
+  constructor(registry: Registry, parts: WorkParts) {
     this.#registry = registry;
     this.#parts = parts;
-    this.#around = around;
   }
 
   /**
@@ -61,7 +61,7 @@ export class Deliveries {
    * subscriptions.
    */
   async settle(known: KnownSubscription): Promise<void> {
-    const now = this.#around.now();
+    const now = this.#parts.around.now();
     // An attempt past its time limit is lost. If its result still comes, it is checked like any late result.
     if (known.deliveringUntil !== null && known.deliveringUntil <= now) known.deliveringUntil = null;
     // No wake is issued before the webhook can be called, because its lease would begin too early.
@@ -116,7 +116,7 @@ export class Deliveries {
   /** Starts a delivery if one is due. Nothing waits for it: it may take long, and its result is another step. */
   #deliver(known: KnownSubscription): void {
     const { subscription } = known.stored;
-    const now = this.#around.now();
+    const now = this.#parts.around.now();
     if (known.deliveringUntil !== null || !isToDeliver(subscription, now)) return;
     if (this.mustQueue(known)) return;
     const until = now + deliveryMsMax;
@@ -148,30 +148,23 @@ export class Deliveries {
       this.#queue.delete(known);
       known.isQueued = false;
       this.#registry.arm(known);
-      const isDue = (known.nextAt() ?? Number.POSITIVE_INFINITY) <= this.#around.now();
+      const isDue = (known.nextAt() ?? Number.POSITIVE_INFINITY) <= this.#parts.around.now();
       if (isDue && this.#parts.pace.waitMs(known.tenant) === 0 && this.#registry.find(known.id) === known)
         return;
     }
   }
 
   #mayCall(known: KnownSubscription): boolean {
-    return boundsOf(known).every(([key, max]) => (this.#calls.get(key) ?? 0) < max);
-  }
-
-  #countCall(bounds: readonly Bound[], change: 1 | -1): void {
-    for (const [key] of bounds) {
-      const calls = (this.#calls.get(key) ?? 0) + change;
-      if (calls > 0) this.#calls.set(key, calls);
-      else this.#calls.delete(key);
-    }
+    const countOf = (key: string): number => [...this.#calls].filter(([taken]) => taken === key).length;
+    return boundsOf(known).every(([key, max]) => countOf(key) < max);
   }
 
   async #attempt(subscription: Subscription, bounds: readonly Bound[]): Promise<void> {
     if (subscription.wake === null) return;
     const ref = { generation: subscription.generation, wakeId: subscription.wake.id };
-    this.#countCall(bounds, 1);
+    for (const bound of bounds) this.#calls.add(bound);
     const result = await this.#send(subscription).finally(() => {
-      this.#countCall(bounds, -1);
+      for (const bound of bounds) this.#calls.delete(bound);
       this.callNext();
     });
     await this.#registry.change(subscription.id, (current, now, random) => {
@@ -184,7 +177,7 @@ export class Deliveries {
   async #send(subscription: Subscription): Promise<DeliveryResult> {
     const { backing, keys } = this.#parts;
     if (subscription.configuration.type === "pull-wake") return appendWakeEvent(backing, subscription);
-    const now = this.#around.now();
+    const now = this.#parts.around.now();
     const token = await mintToken(subscription, keys.secret());
     return callWebhook(subscription, token, await keys.signing(), now);
   }
@@ -192,7 +185,8 @@ export class Deliveries {
   #postpone(known: KnownSubscription, error: unknown): void {
     if (isOfDeletedCluster(error)) return;
     console.error(`the subscription ${known.id} must wait:`, error);
-    this.#around.arm(this.#around.now() + againMs);
+    const { around } = this.#parts;
+    around.arm(around.now() + againMs);
   }
 }
 

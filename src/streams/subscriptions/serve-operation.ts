@@ -1,26 +1,17 @@
 import type * as z from "../../http/zod.ts";
 import type { Quota } from "../../log/documents.ts";
 import { configurationHash, LINKS_MAX, PREFIX_LINKS_MAX, SUBSCRIPTIONS_MAX } from "./configuration.ts";
-import type { Keyring } from "./keyring.ts";
+import type { WorkParts } from "./deliveries.ts";
 import { firstLinks, isMatched, type Look, linked, unlinked } from "./links.ts";
 import type { AckOperation, Creation, Operation, OperationReply, WakeRequest } from "./operation.ts";
 import type { ackOutput, claimOutput } from "./output.ts";
 import { notFound, Refusal } from "./refusal.ts";
 import { type Registry, type Step, untilWritten } from "./registry.ts";
 import { type Link, newWakeId, type Subscription } from "./state.ts";
-import type { Backing } from "./store.ts";
-import type { StreamLookup } from "./stream-lookup.ts";
 import { assertToken, mintToken } from "./tokens.ts";
 import { currentStreams, subscriptionOf } from "./view.ts";
 import { isStopped } from "./wake-transitions.ts";
 import { acked, assertType, begun, claimed, released } from "./worker-transitions.ts";
-
-interface OperationParts {
-  readonly backing: Backing;
-  readonly streams: StreamLookup;
-  readonly keys: Keyring;
-  now(): number;
-}
 
 const noLook: Look = { ends: new Map(), found: [], isWhole: false, linksMax: 0 };
 
@@ -30,9 +21,9 @@ const noContent = (): OperationReply => ({ status: 204, body: null });
 /** Carries out the requests of those who own subscriptions (Durable Streams §6), and of their workers (§7). */
 export class Operations {
   readonly #registry: Registry;
-  readonly #parts: OperationParts;
+  readonly #parts: WorkParts;
 
-  constructor(registry: Registry, parts: OperationParts) {
+  constructor(registry: Registry, parts: WorkParts) {
     this.#registry = registry;
     this.#parts = parts;
   }
@@ -101,7 +92,7 @@ export class Operations {
     this.#assertRoom(creation, quotas);
     const subscription: Subscription = {
       ...{ id, prefix, configuration, streamRoot, links, ...(limits && { limits }) },
-      ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#parts.now() },
+      ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#parts.around.now() },
       ...{ lacksRoom: false, generation: 0, wake: null, retry: null },
     };
     if (!(await this.#registry.add(subscription))) return null;
@@ -135,7 +126,7 @@ export class Operations {
   async #firstLinks(creation: Creation): Promise<readonly Link[]> {
     const { configuration, prefix, acks } = creation;
     const listed = (acks ?? []).map(({ stream }) => stream);
-    const matching = await this.#parts.streams.matching(creation);
+    const matching = await this.#parts.streams.matching(prefix, configuration);
     const streams = [...configuration.streams, ...listed.filter((path) => !isMatched(configuration, path))];
     const ends = await this.#parts.streams.ends(prefix, [...new Set([...streams, ...listed, ...matching])]);
     if (!acks) return firstLinks(configuration, { found: matching, ends });

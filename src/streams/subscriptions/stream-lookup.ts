@@ -3,7 +3,8 @@ import type { Names } from "../../transport/protocol.ts";
 import { literalPrefix } from "./configuration.ts";
 import type { ChangedLogs } from "./known.ts";
 import { type EndsByPath, hasRoomAgain, isMatched, isPending, type Look, type StreamEnds } from "./links.ts";
-import type { Subscription } from "./state.ts";
+import type { Registry } from "./registry.ts";
+import type { Subscription, SubscriptionConfiguration } from "./state.ts";
 import type { Backing } from "./store.ts";
 
 const namesMax = 1_000;
@@ -13,13 +14,12 @@ const endsMax = 1_000;
 export class StreamLookup {
   readonly #backing: Backing;
   readonly #pace: Pace;
-  readonly #linksMax: (subscription: Subscription) => number;
+  readonly #registry: Registry;
 
-  /** `linksMax`: how many links a subscription may have. */
-  constructor(backing: Backing, pace: Pace, linksMax: (subscription: Subscription) => number) {
+  constructor(backing: Backing, pace: Pace, registry: Registry) {
     this.#backing = backing;
     this.#pace = pace;
-    this.#linksMax = linksMax;
+    this.#registry = registry;
   }
 
   /**
@@ -36,10 +36,7 @@ export class StreamLookup {
   }
 
   /** All streams that the pattern matches. */
-  async matching({
-    configuration,
-    prefix: tenant,
-  }: Pick<Subscription, "configuration" | "prefix">): Promise<readonly string[]> {
+  async matching(tenant: string, configuration: SubscriptionConfiguration): Promise<readonly string[]> {
     if (configuration.pattern === null) return [];
     const prefix = literalPrefix(configuration.pattern);
     const matching: string[] = [];
@@ -80,9 +77,9 @@ export class StreamLookup {
     const { configuration, links } = subscription;
     const isLinked = new Set(links.map(({ path }) => path));
     const isWhole = news === "all";
-    const matching = isWhole ? await this.matching({ configuration, prefix: payer }) : [...news];
+    const matching = isWhole ? await this.matching(payer, configuration) : [...news];
     const found = matching.filter((path) => !isLinked.has(path) && isMatched(configuration, path));
     const ends = await this.ends(payer, [...isLinked, ...found]);
-    return { found, ends, isWhole, linksMax: this.#linksMax(subscription) };
+    return { found, ends, isWhole, linksMax: this.#registry.linksMax(subscription) };
   }
 }

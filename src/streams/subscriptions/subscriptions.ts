@@ -2,7 +2,7 @@ import { Problem, problemResponse } from "../../http/problem.ts";
 import { delivererPaths } from "../../transport/deliverer.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
 import { byTimer } from "../../transport/time.ts";
-import { Deliveries, isOfDeletedCluster } from "./deliveries.ts";
+import { Deliveries, isOfDeletedCluster, type WorkParts } from "./deliveries.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
 import {
@@ -71,24 +71,20 @@ export class Subscriptions {
 
   /** `share`: see `PaceParts`. */
   constructor(backing: Backing, around: RegistryParts, share: number) {
-    const now = () => around.now();
-    const parts = { share, now, after: byTimer, seesAll: () => false };
+    const parts = { share, now: () => around.now(), after: byTimer, seesAll: () => false };
     this.#pace = new Pace(parts);
     this.#operationPace = new Pace(parts);
-    const streamsBy = (pace: Pace) =>
-      new StreamLookup(backing, pace, (subscription) => this.#registry.linksMax(subscription));
-    const streams = streamsBy(this.#operationPace);
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
     this.#registry = new Registry(new Store(backing), around, this.#pace, this.#checked);
     this.#changes = new Changes(this.#registry, around);
-    this.#operations = new Operations(this.#registry, { backing, streams, keys: this.#keys, now });
-    this.#deliveries = new Deliveries(
-      this.#registry,
-      { backing, streams: streamsBy(this.#pace), keys: this.#keys, pace: this.#pace },
-      around,
-    );
+    const partsOf = (pace: Pace): WorkParts => {
+      const streams = new StreamLookup(backing, pace, this.#registry);
+      return { backing, streams, keys: this.#keys, pace, around };
+    };
+    this.#operations = new Operations(this.#registry, partsOf(this.#operationPace));
+    this.#deliveries = new Deliveries(this.#registry, partsOf(this.#pace));
   }
 
   /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */

@@ -25,9 +25,19 @@ export async function callWebhook(
   key: SigningKey,
   now: number,
 ): Promise<DeliveryResult> {
-  const { webhookUrl, leaseTtlMs } = subscription.configuration;
-  if (webhookUrl === null) throw new Error("a webhook has no address");
-  const body = JSON.stringify(notification(subscription, webhookUrl, token));
+  const { id, generation, wake, streamRoot, configuration } = subscription;
+  const { webhookUrl, leaseTtlMs } = configuration;
+  if (webhookUrl === null || wake === null) throw new Error("there is no wake for a webhook");
+  // The signed body names the subscription and the address, so the call can't be replayed elsewhere.
+  const body = JSON.stringify({
+    subscription_id: id,
+    wake_id: wake.id,
+    generation,
+    streams: wokenStreams(subscription),
+    webhook_url: webhookUrl,
+    callback_url: `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}/callback`,
+    callback_token: token,
+  } satisfies z.infer<typeof notificationOutput>);
   const headers = {
     "Content-Type": "application/json",
     "Webhook-Signature": await signature(key, body, now),
@@ -38,32 +48,13 @@ export async function callWebhook(
       const response = await fetch(webhookUrl, { ...init, signal });
       if (response.ok) return (await saysDone(response)) ? "done" : "taken";
       await response.body?.cancel();
-      console.warn(`the webhook of the subscription ${subscription.id} answered ${response.status}`);
+      console.warn(`the webhook of the subscription ${id} answered ${response.status}`);
       return "failed";
     });
   } catch (error) {
-    console.warn(`the webhook of the subscription ${subscription.id} could not be called:`, error);
+    console.warn(`the webhook of the subscription ${id} could not be called:`, error);
     return "failed";
   }
-}
-
-/** The body of a call. The signed body names the subscription and the address, so the call can't be replayed elsewhere. */
-function notification(
-  subscription: Subscription,
-  webhookUrl: string,
-  token: string,
-): z.infer<typeof notificationOutput> {
-  const { id, generation, wake, streamRoot } = subscription;
-  if (wake === null) throw new Error("there is no wake to report");
-  return {
-    subscription_id: id,
-    wake_id: wake.id,
-    generation,
-    streams: wokenStreams(subscription),
-    webhook_url: webhookUrl,
-    callback_url: `${streamRoot}/__ds/subscriptions/${encodeURIComponent(id)}/callback`,
-    callback_token: token,
-  };
 }
 
 /** Whether the answer is `{"done": true}`. Any other answer only means that the wake has arrived. */
