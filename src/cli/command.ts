@@ -11,7 +11,7 @@ import { Failure } from "./failure.ts";
 type Definition = (command: Command) => void;
 
 /** An argument or an option, and how its value is found once the command line is parsed. */
-interface Input<T> {
+export interface Input<T> {
   readonly made: Argument | Option;
   valueIn(command: Command): T;
 }
