@@ -9,6 +9,8 @@ export interface Env extends AdmittingVars {
   readonly DELIVERERS: DurableObjectNamespace;
   /** Regions (location hints) of the cluster `main`, separated by commas: node k lives in the k-th. */
   readonly REGIONS?: string;
+  /** How many Raft groups share the logs of `main`. It counts only at the bootstrap. */
+  readonly GROUPS?: string;
   readonly ELECTION_TIMEOUT_MS?: string;
   readonly TENANT_SHARE?: string;
   /** The required claims `iss` and `aud` of signed tokens. */

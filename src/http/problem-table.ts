@@ -78,6 +78,18 @@ export const logProblems = {
     description:
       "The log begins at `earliest`: records before it were removed by its retention or by a trim.",
   },
+  "name-taken": {
+    status: 409,
+    title: "The name belongs to another group",
+    description:
+      "Only in a cluster with several groups. A fork lives in the group of its source, and a name stays in the group of its first log, even after a deletion. Choose a name that was never used, or the name of the source with `~` and an ending. Nothing was written.",
+  },
+  moved: {
+    status: 421,
+    title: "The log is in another group",
+    description:
+      "Only in a cluster with several groups. A session reaches the logs of one group. Open another session, and name this log in `?log=`. Nothing was written.",
+  },
   "log-gone": {
     status: 410,
     title: "The log is deleted, but has forks",
@@ -138,6 +150,12 @@ export const clusterProblems = {
     title: "The cluster is deleted",
     description:
       "GET /v1/clusters?deleted=true shows until when it can be taken back, with POST /v1/clusters/{cluster}/undelete. Its name is not used again. Nothing was written.",
+  },
+  "group-not-found": {
+    status: 404,
+    title: "There is no such group",
+    description:
+      "The status of the cluster lists its groups. A cluster with one group has only the group `0`.",
   },
   "node-not-found": {
     status: 404,

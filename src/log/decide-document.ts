@@ -1,13 +1,16 @@
 import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
 import { consumerIn, consumerKey, encodeConsumer, isInForce } from "./documents.ts";
+import { ALIASES_LOG } from "./limits.ts";
 import type { Consumer, Lease, Refusal } from "./outcome.ts";
+import { aliasOf } from "./slot.ts";
 import { type ConsumerCommand, type DocumentCommand, type DocumentEntry, toSeq } from "./types.ts";
 import type { Life, LogView } from "./view.ts";
 
 export function decideDocument(command: DocumentCommand, subject: Subject): Decision {
   const { key, value, expectedVersion } = command;
-  const tooLarge = sizeRefusal(value?.length ?? 0);
-  if (tooLarge !== null) return refuse(tooLarge);
+  const refusal =
+    command.name === ALIASES_LOG ? aliasRefusal(key, subject.view) : sizeRefusal(value?.length ?? 0);
+  if (refusal !== null) return refuse(refusal);
   const document = subject.view.document(subject.life.id, key);
   const version = document?.version ?? 0;
   if (expectedVersion !== null && expectedVersion !== version)
@@ -17,6 +20,13 @@ export function decideDocument(command: DocumentCommand, subject: Subject): Deci
     kind: "documented",
     version: value === null ? 0 : index,
   }));
+}
+
+/** Only a name that never had a log gets an alias, and only once. So all logs of a name are in one group. */
+function aliasRefusal(name: string, view: LogView): Refusal | null {
+  if (view.life(name) !== null) return { reason: "name-taken" };
+  const slot = aliasOf(name, view);
+  return slot === null ? null : { reason: "moved", slot };
 }
 
 /** The entry that sets a document. */

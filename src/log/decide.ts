@@ -12,9 +12,9 @@ import {
   refuse,
   type Subject,
 } from "./decision.ts";
-import { FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
+import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
-import { slotOfLife } from "./slot.ts";
+import { aliasOf, slotOfLife } from "./slot.ts";
 import { isExpired, isIncomplete, isOver, plainState } from "./state.ts";
 import {
   type ArchiveRule,
@@ -53,8 +53,8 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   // The clock of an earlier leader may have been ahead.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
   if (command.kind === "document" && isNewer(view.documentChangedAt(life.id, command.key))) return true;
-  // The log of the tenants has only one life.
-  if (command.name === TENANTS_LOG && command.kind === "document") return false;
+  // The logs of the tenants and of the aliases have only one life.
+  if (command.kind === "document" && [TENANTS_LOG, ALIASES_LOG].includes(command.name)) return false;
   const { changedAt } = life.state;
   const times = [changedAt.life];
   if (command.kind === "fence") times.push(changedAt.fencingToken);
@@ -64,9 +64,11 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
 }
 
 function decideAtOnce(command: Command, view: LogView, now: number): Decision {
-  if (command.kind === "create") return decideCreate(command, view, now);
-  if (command.kind === "restore") return decideRestore(command, view, now);
   const life = view.life(command.name);
+  const slot = life === null ? aliasOf(command.name, view) : null;
+  if (slot !== null) return refuse({ reason: "moved", slot });
+  if (command.kind === "create") return decideCreate(command, life, view, now);
+  if (command.kind === "restore") return decideRestore(command, view, now);
   if (life === null) return refuse({ reason: "log-not-found" });
   const subject = { life, tail: view.tail(life.id), view, now };
   if (life.deleted) return refuse(absence(subject));
@@ -108,8 +110,7 @@ function expire(subject: Subject): Decision {
   return propose(deletion(subject), () => ({ kind: "refused", refusal }));
 }
 
-function decideCreate(command: CreateCommand, view: LogView, now: number): Decision {
-  const newest = view.life(command.name);
+function decideCreate(command: CreateCommand, newest: Life | null, view: LogView, now: number): Decision {
   if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, now);
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const tooLarge = batchRefusal(command.batch);

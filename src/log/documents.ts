@@ -63,7 +63,7 @@ export interface Usage {
   readonly bytes: number;
 }
 
-/** The bytes that each log and each consumer counts as. A deleted one keeps a row, and so still counts. */
+/** The bytes that each log, each alias and each consumer counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
 
 const bound = nullable(toNatural);

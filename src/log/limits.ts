@@ -67,8 +67,17 @@ export const BACKUPS_LOG = "_backups";
 /** The log whose documents are the limits of tenants. */
 export const TENANTS_LOG = "_tenants";
 
-/** The logs that clients do not see. */
-export const systemLogs: readonly string[] = [CATALOGUE, SUBSCRIPTIONS_LOG, BACKUPS_LOG, TENANTS_LOG];
+/** The log whose documents are aliases. An alias says that a name belongs to another group (decision 24). */
+export const ALIASES_LOG = "_aliases";
+
+/** The logs that clients do not see. They have no slot: each group can have its own. */
+export const systemLogs: readonly string[] = [
+  CATALOGUE,
+  SUBSCRIPTIONS_LOG,
+  BACKUPS_LOG,
+  TENANTS_LOG,
+  ALIASES_LOG,
+];
 
 /** The prefix of the keys of subscriptions in `SUBSCRIPTIONS_LOG`. */
 export const SUBSCRIPTION_PREFIX = "s:";

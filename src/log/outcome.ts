@@ -110,6 +110,10 @@ export type Refusal =
   | { readonly reason: "overtaken" }
   /** A log of this name exists, with other settings than asked for. */
   | { readonly reason: "log-exists" }
+  /** The name has an alias: its logs are in the group that has `slot`. */
+  | { readonly reason: "moved"; readonly slot: number }
+  /** The name belongs to one group, and the source of the fork to another. */
+  | { readonly reason: "name-taken" }
   /** The log is still being restored. */
   | { readonly reason: "log-incomplete" }
   | { readonly reason: "log-closed"; readonly tail: Seq }

@@ -1,5 +1,8 @@
 import crc32c from "crc-32/crc32c.js";
-import type { Life } from "./view.ts";
+import type { Identity } from "../raft/configuration.ts";
+import { ALIASES_LOG } from "./limits.ts";
+import { pack, toNatural, unpack } from "./packed.ts";
+import type { Life, LogView } from "./view.ts";
 
 /** The number of slots. Each log has a slot, so that Raft groups can divide a cluster's logs by ranges of slots (decision 23). */
 export const SLOTS = 0x1_0000;
@@ -24,4 +27,46 @@ export const slotOfLife = ({ name, state }: Pick<Life, "name" | "state">): numbe
 function mixed(crc: number): number {
   const half = Math.imul(crc ^ (crc >>> 16), 0x85eb_ca6b);
   return Math.imul(half ^ (half >>> 13), 0xc2b2_ae35);
+}
+
+/** How many groups a cluster can have. Each group with a lost member stays awake and is billed, so the number is small. */
+export const groupCounts = [1, 2, 4, 8, 16] as const;
+
+/** The slots from `from` up to, but without, `until`. */
+export interface Slots {
+  readonly from: number;
+  readonly until: number;
+}
+
+/** The id of the group that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000 gives `8`. */
+export const groupIdAt = (slot: number): string =>
+  slot
+    .toString(16)
+    .padStart(4, "0")
+    .replace(/(?<=.)0+$/, "");
+
+/** The name of a group, which also names its objects. The first group has the name of its cluster, the others `main~8` and so on. */
+export const groupNameAt = (cluster: string, slot: number): string =>
+  slot === 0 ? cluster : `${cluster}~${groupIdAt(slot)}`;
+
+/** The cluster of the group with this name. */
+export const clusterNameOf = (group: string): string => group.split("~", 1)[0] ?? "";
+
+/** The id of the group with this name. */
+export const groupIdOf = (group: string): string => group.split("~")[1] ?? "0";
+
+/** The slots of a node's group. The groups of a cluster have equal shares (decision 24). */
+export function slotsOf({ cluster, groups = 1 }: Pick<Identity, "cluster" | "groups">): Slots {
+  const from = Number.parseInt(groupIdOf(cluster).padEnd(4, "0"), 16);
+  return { from, until: from + SLOTS / groups };
+}
+
+/** The value of an alias: a document in `ALIASES_LOG`, whose key is the name of a log. */
+export const encodeAlias = (slot: number): Uint8Array => pack([slot]);
+
+/** The slot at which the logs of a name are, if that is not the name's own slot; else null. Throws `CodecError`. */
+export function aliasOf(name: string, view: LogView): number | null {
+  const aliases = view.life(ALIASES_LOG);
+  const alias = aliases && view.document(aliases.id, name);
+  return alias && toNatural(unpack(alias.value)[0]);
 }

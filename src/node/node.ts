@@ -1,3 +1,5 @@
+import { systemLogs } from "../log/limits.ts";
+import { slotOf, slotsOf } from "../log/slot.ts";
 import {
   type Configuration,
   type ConfigurationMark,
@@ -108,8 +110,9 @@ export class Node {
     mayHandOn: boolean,
     answer: (answer: Answer) => void,
   ): () => void {
-    if (this.#member !== null) return this.#member.request(request, timeoutMs, mayHandOn, answer);
-    answer({ kind: "failure", reason: "no-such-cluster", leader: null });
+    const isMoved = this.#boot !== null && isForeign(request, this.#boot.identity);
+    if (this.#member !== null && !isMoved) return this.#member.request(request, timeoutMs, mayHandOn, answer);
+    answer({ kind: "failure", reason: this.#member === null ? "no-such-cluster" : "moved", leader: null });
     return () => {};
   }
 
@@ -192,4 +195,20 @@ function peersOf(member: Member): readonly PeerStatus[] {
     const lag = lastIndex - matchIndex;
     return { id, region, part, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
   });
+}
+
+/** Whether a request names a log of another group. The slots of a group never change, so any node knows that at once. */
+export function isForeign(request: Request, identity: Identity): boolean {
+  if (identity.groups === undefined) return false;
+  const { from, until } = slotsOf(identity);
+  return namesIn(request).some((name) => {
+    const slot = request.slot ?? slotOf(name);
+    return !systemLogs.includes(name) && (slot < from || slot >= until);
+  });
+}
+
+function namesIn(request: Request): readonly string[] {
+  if (request.kind === "command") return [request.command.name];
+  if (request.kind === "commands") return request.commands.map(({ name }) => name);
+  return request.kind === "query" && "name" in request.query ? [request.query.name] : [];
 }

@@ -122,7 +122,10 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
 
 /** The identity of a node. Written once, when it becomes a node of its cluster. */
 export interface Identity {
+  /** The name of its Raft group. With only one group, that is the name of the cluster. */
   readonly cluster: string;
+  /** How many groups share the logs of the cluster. Absent: one. Consensus does not use it. */
+  readonly groups?: number;
   readonly id: NodeId;
   /** Its region: a location hint. */
   readonly region: string;
@@ -159,9 +162,10 @@ export type Phase = "prepared" | "started";
  * the same number.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
-  const key = ({ cluster, id, region, regions, configuration }: Identity): string =>
+  const key = ({ cluster, groups = 1, id, region, regions, configuration }: Identity): string =>
     JSON.stringify([
       cluster,
+      groups,
       id,
       region,
       regions,

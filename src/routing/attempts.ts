@@ -55,6 +55,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
       "archive-unavailable",
       "The records are in the archive, which can't be read now.",
     ],
+    moved: ["moved", "The log is in another group."],
     timeout: ["no-leader", "No node could confirm the read in time."],
     "not-leader": ["no-leader", noLeader],
     undated: ["no-leader", noLeader],

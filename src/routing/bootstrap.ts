@@ -1,5 +1,6 @@
 import { within } from "../http/body.ts";
 import { Problem } from "../http/problem.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import {
   bootstrapIdentity,
   type Configuration,
@@ -15,18 +16,32 @@ import type { NodeAddress } from "../transport/calls.ts";
 import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
-import type { Cluster } from "./cluster.ts";
+import { type Cluster, groupsOf, inIdentity } from "./cluster.ts";
 import type { Nodes } from "./world.ts";
 
 /**
  * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
- * first, so if two callers name different regions, one fails. Idempotent: after a failure a repeated call continues where the
- * failed one stopped. Returns whether anything was new. Throws the problems `cluster-exists`, `node-lost` and
+ * first, so if two callers name different regions, one fails. It also fixes the number of groups, so the other groups come
+ * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems `cluster-exists`, `node-lost` and
  * `cluster-incomplete`.
  */
-export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<boolean> {
+export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<SetUp> {
   const incomplete = `Not all nodes of the cluster ${cluster.name} could be reached. Send the same request again.`;
-  return reachingAll(timeoutMs, setUp(nodes, cluster, timeoutMs), incomplete);
+  return reachingAll(timeoutMs, setUpAll(nodes, cluster, timeoutMs), incomplete);
+}
+
+/** Whether a bootstrap did anything, and how many groups the cluster has. That may differ from the wish. */
+interface SetUp {
+  readonly isNew: boolean;
+  readonly groups: number;
+}
+
+async function setUpAll(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<SetUp> {
+  const first = await setUp(nodes, cluster, timeoutMs);
+  // A later group is set up alone if an earlier bootstrap did not come to it.
+  const others = clusterNameOf(cluster.name) === cluster.name ? groupsOf(cluster, first.groups).slice(1) : [];
+  const results = await Promise.all(others.map((group) => setUp(nodes, group, timeoutMs)));
+  return { ...first, isNew: [first, ...results].some(({ isNew }) => isNew) };
 }
 
 /** The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over. */
@@ -40,23 +55,29 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
   }
 }
 
-async function setUp(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<boolean> {
-  const seen = await survey(nodes, cluster.members, timeoutMs);
+async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<SetUp> {
+  const seen = await survey(nodes, wish.members, timeoutMs);
+  const groups = groupsSeen(seen) ?? wish.groups;
+  const cluster = { ...wish, groups };
   const present = membersFound(seen, cluster);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
   const other = seen.statuses.find(({ identity }) => String(identity.regions) !== String(cluster.regions));
-  if (other) throw clusterExists(cluster.name, other.identity.regions);
+  if (other) throw clusterExists(cluster.name, other.identity);
   await assertNoneLost(nodes, cluster, present, seen);
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => isStarted(seen, id));
-  if (isOver) return false;
+  if (isOver) return { isNew: false, groups };
   const [first, ...others] = cluster.members;
   if (first !== undefined) await prepare(nodes, cluster, first);
   await Promise.all(others.map((member) => prepare(nodes, cluster, member)));
   await Promise.all(cluster.members.map((member) => startPrepared(nodes, member)));
-  return true;
+  return { isNew: true, groups };
 }
+
+/** How many groups the cluster has, as its nodes say. Null: none has an identity. */
+export const groupsSeen = ({ statuses: [status] }: Survey): number | null =>
+  status === undefined ? null : (status.identity.groups ?? 1);
 
 function isStarted({ found }: Survey, id: NodeId): boolean {
   const answer = found.get(id);
@@ -84,9 +105,10 @@ async function assertNoneLost(
 }
 
 async function prepare(nodes: Nodes, cluster: Cluster, member: NodeAddress): Promise<void> {
-  if (await nodes.prepare(member, bootstrapIdentity(cluster.name, member.id, cluster.regions))) return;
+  const identity = bootstrapIdentity(cluster.name, member.id, cluster.regions);
+  if (await nodes.prepare(member, { ...identity, ...inIdentity(cluster.groups) })) return;
   const status = await nodes.status(member);
-  throw clusterExists(cluster.name, status?.identity.regions ?? []);
+  throw clusterExists(cluster.name, status?.identity ?? { regions: [] });
 }
 
 /** Starts a prepared node. Throws the problem `node-lost`. */
@@ -106,24 +128,27 @@ const signTimeoutMs = 1_000;
  */
 export async function leaveSigns(
   nodes: Nodes,
-  { members, regions }: Cluster,
+  { members, regions, groups }: Cluster,
   placed: Pick<Identity, "configuration" | "configurationIndex">,
 ): Promise<void> {
   const former = members.filter(({ id }) => !isMember(placed.configuration, id));
   const sign = async (node: NodeAddress): Promise<void> => {
     if ((await statusOf(nodes, node, signTimeoutMs)) !== "absent") return;
     const { configuration, configurationIndex } = placed;
-    await nodes.prepare(node, { ...node, regions, configuration, configurationIndex });
+    await nodes.prepare(node, { ...node, ...inIdentity(groups), regions, configuration, configurationIndex });
     await nodes.start(node);
   };
   // One sign is enough, and the next change of members tries again.
   await Promise.allSettled(former.map(sign));
 }
 
-/** The problem for a cluster that exists with other regions. */
-export function clusterExists(name: string, regions: readonly string[]): Problem {
-  const detail = `The cluster ${name} exists with the regions ${regions.join(", ")}.`;
-  return new Problem("cluster-exists", detail, { members: { regions } });
+/** The problem for a cluster that exists with other regions, or with another number of groups. */
+export function clusterExists(
+  name: string,
+  { regions, groups = 1 }: Pick<Identity, "regions" | "groups">,
+): Problem {
+  const detail = `The cluster ${name} exists with the regions ${regions.join(", ")}${groups > 1 ? ` and ${groups} groups` : ""}.`;
+  return new Problem("cluster-exists", detail, { members: { regions, ...inIdentity(groups) } });
 }
 
 /** A node's status, or why there is none. `absent`: the node belongs to no cluster. */

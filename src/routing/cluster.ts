@@ -1,15 +1,22 @@
 import type { Env } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
+import { clusterNameOf, groupCounts, groupNameAt, SLOTS } from "../log/slot.ts";
+import type { Identity } from "../raft/configuration.ts";
 import type { NodeAddress } from "../transport/calls.ts";
 import { isRegion } from "./regions.ts";
 
 /** The most nodes of a cluster. At its bootstrap their number is odd. */
 export const NODES_MAX = 7;
 
-/** A cluster and the addresses of its nodes. At its bootstrap, node k lives in the k-th region. */
+/**
+ * A Raft group and the addresses of its nodes. The first group has the name of its cluster, and stands for the whole cluster. At
+ * the bootstrap, node k of each group lives in the k-th region.
+ */
 export interface Cluster {
   readonly name: string;
+  /** How many groups the cluster has. For `main` this may be only a wish: `Roster.groups` has the true number. */
+  readonly groups: number;
   /** The regions of its bootstrap. */
   readonly regions: readonly string[];
   /** The members of its bootstrap, or newer ones from the roster. */
@@ -17,9 +24,19 @@ export interface Cluster {
 }
 
 /** Names the nodes of a cluster at its bootstrap. */
-export function clusterOf(name: string, regions: readonly string[]): Cluster {
-  return { name, regions, members: regions.map((region, at) => ({ cluster: name, id: at + 1, region })) };
+export function clusterOf(name: string, regions: readonly string[], groups = 1): Cluster {
+  const members = regions.map((region, at) => ({ cluster: name, id: at + 1, region }));
+  return { name, groups, regions, members };
 }
+
+/** All groups of a cluster that has so many, in the order of their slots. */
+export function groupsOf({ name, regions, groups: wish }: Cluster, groups = wish): readonly Cluster[] {
+  const nameAt = (at: number): string => groupNameAt(clusterNameOf(name), (at * SLOTS) / groups);
+  return Array.from({ length: groups }, (_, at) => clusterOf(nameAt(at), regions, groups));
+}
+
+/** The number of groups, as a node's identity has it. */
+export const inIdentity = (groups: number): Pick<Identity, "groups"> => (groups === 1 ? {} : { groups });
 
 /** Whether a cluster can have this many nodes. */
 export function isClusterSize(size: number): boolean {
@@ -55,11 +72,20 @@ export function mainRegions({ REGIONS = regionsByDefault }: Env): readonly strin
   return regions;
 }
 
-let lastMain: { readonly regions: string | readonly string[]; readonly cluster: Cluster } | null = null;
+/** How many groups `main` gets at its bootstrap. Throws the problem `misconfigured`. */
+function mainGroups({ GROUPS = "" }: Env): number {
+  const groups = groupCounts.find((count) => String(count) === (GROUPS.trim() || "1"));
+  if (groups !== undefined) return groups;
+  throw new Problem("misconfigured", `GROUPS is "${GROUPS}"; it must be one of ${groupCounts.join(", ")}.`);
+}
 
-/** The cluster `main` at its bootstrap, made once, because almost every request needs it. Throws as `mainRegions`. */
+let lastMain: { readonly regions: unknown; readonly groups: unknown; readonly cluster: Cluster } | null =
+  null;
+
+/** The cluster `main` at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
 export function mainCluster(env: Env): Cluster {
   const regions = regionsInCode ?? env.REGIONS ?? regionsByDefault;
-  if (lastMain?.regions !== regions) lastMain = { regions, cluster: clusterOf(MAIN, mainRegions(env)) };
+  if (lastMain?.regions !== regions || lastMain.groups !== env.GROUPS)
+    lastMain = { regions, groups: env.GROUPS, cluster: clusterOf(MAIN, mainRegions(env), mainGroups(env)) };
   return lastMain.cluster;
 }

@@ -1,9 +1,11 @@
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import type { Deletion } from "../transport/calls.ts";
 import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliverer.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll, survey } from "./bootstrap.ts";
+import { type Cluster, groupsOf } from "./cluster.ts";
 import { clusterNotFound, type Listed } from "./directory.ts";
 import { type Api, leftMs } from "./visit.ts";
 import type { Call } from "./world.ts";
@@ -19,13 +21,24 @@ const eraseAfterMs = "604800000";
 export async function deleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
   if (before.eraseAt !== null) return tellAll(api, call, before);
-  const { members } = api.roster.present(before.cluster);
-  const { statuses, limit } = await survey(call.nodes, members, leftMs({ api, call }) / 2);
-  if (statuses.length === 0)
-    throw withLimit(new Problem("cluster-incomplete", "No node of the cluster answers."), limit);
-  const nodes = Math.max(...statuses.map(({ configuration }) => configuration.nextId - 1));
+  const lastIds = await Promise.all(groupsOf(before.cluster).map((group) => lastIdIn(api, call, group)));
   const eraseAt = api.world.now() + afterMs(call);
-  return change(api, call, { ...before, eraseAt, nodes });
+  return change(api, call, { ...before, eraseAt, nodes: Math.max(...lastIds) });
+}
+
+/** The highest number that a node of this group ever had. Throws the problem `cluster-incomplete`. */
+async function lastIdIn(api: Api, call: Call, group: Cluster): Promise<number> {
+  const { statuses, limit } = await survey(
+    call.nodes,
+    api.roster.present(group).members,
+    leftMs({ api, call }) / 2,
+  );
+  if (statuses.length === 0)
+    throw withLimit(
+      new Problem("cluster-incomplete", `No node of the cluster ${group.name} answers.`),
+      limit,
+    );
+  return Math.max(...statuses.map(({ configuration }) => configuration.nextId - 1));
 }
 
 /**
@@ -49,14 +62,18 @@ async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
 }
 
 /**
- * What the catalogue says of a cluster, for a node whose own knowledge may be outdated. If the time to erase the cluster has
+ * What the catalogue says of the cluster of a group, for a node whose own knowledge may be outdated. If the time to erase the cluster has
  * come, this call decides the erasure, permanently and for all nodes.
  */
-export async function truthOf({ directory, world }: Api, call: Call, name: string): Promise<Deletion | null> {
-  const listed = await directory.find(call, name);
+export async function truthOf(
+  { directory, world }: Api,
+  call: Call,
+  group: string,
+): Promise<Deletion | null> {
+  const listed = await directory.find(call, clusterNameOf(group));
   if (listed === null) return null;
   const isDue = listed.eraseAt !== null && listed.eraseAt <= world.now() && !listed.isErased;
-  return deletionOf(isDue ? await directory.put(call, { ...listed, isErased: true }) : listed);
+  return deletionOf(group, isDue ? await directory.put(call, { ...listed, isErased: true }) : listed);
 }
 
 async function listedAs({ directory }: Api, call: Call, name: string): Promise<Listed> {
@@ -78,8 +95,8 @@ function afterMs({ env }: Call): number {
   throw new Problem("misconfigured", `ERASE_AFTER_MS must be a whole number of ms, but is "${text}".`);
 }
 
-const deletionOf = ({ cluster, version, eraseAt, isErased }: Listed): Deletion => ({
-  cluster: cluster.name,
+const deletionOf = (group: string, { version, eraseAt, isErased }: Listed): Deletion => ({
+  cluster: group,
   version,
   eraseAt,
   isErased,
@@ -101,10 +118,13 @@ async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
 
 /** Tells all nodes that the cluster ever had. Throws `TransportError`. */
 async function tellNodes({ nodes }: Call, listed: Listed): Promise<void> {
-  const { name: cluster, regions } = listed.cluster;
   const ids = Array.from({ length: listed.nodes }, (_, at) => at + 1);
-  const addresses = ids.map((id) => ({ cluster, id, region: regions[id - 1] ?? "" }));
-  await Promise.all(addresses.map((address) => nodes.tellDeletion(address, deletionOf(listed))));
+  const addresses = groupsOf(listed.cluster).flatMap(({ name: cluster, regions }) =>
+    ids.map((id) => ({ cluster, id, region: regions[id - 1] ?? "" })),
+  );
+  await Promise.all(
+    addresses.map((address) => nodes.tellDeletion(address, deletionOf(address.cluster, listed))),
+  );
 }
 
 /**

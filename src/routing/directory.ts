@@ -7,7 +7,7 @@ import type { Command } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Page } from "../transport/protocol.ts";
 import { clusterDeleted } from "./attempts.ts";
-import { type Cluster, clusterOf, mainCluster } from "./cluster.ts";
+import { type Cluster, clusterOf, inIdentity, mainCluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import type { Call } from "./world.ts";
 
@@ -29,7 +29,7 @@ export interface Listed {
   readonly eraseAt: number | null;
   /** Whether its nodes have begun to erase it. Then the deletion can't be undone. */
   readonly isErased: boolean;
-  /** The highest node number at its last deletion, removed nodes included; 0: it was never deleted. */
+  /** The highest node number of any group at its last deletion, removed nodes included; 0: it was never deleted. */
   readonly nodes: number;
 }
 
@@ -152,15 +152,16 @@ export class Directory {
 export const clusterNotFound = (name: string): Problem =>
   new Problem("cluster-not-found", `There is no cluster ${name}.`);
 
-/** A record of the catalogue, as JSON. The record of a new cluster has only its name and its regions. */
+/** A record of the catalogue, as JSON. The record of a new cluster has only its name, its regions, and its groups if it has several. */
 interface Entry
   extends Pick<Cluster, "name" | "regions">,
+    Partial<Pick<Cluster, "groups">>,
     Partial<Pick<Listed, "eraseAt" | "isErased" | "nodes">> {}
 
 /** The append for a change. Its expected sequence number keeps two requests from changing the catalogue at once. */
 function appendOf({ cluster, version: _, ...deletion }: Listed, expectedSeq: number): Command {
-  const { name, regions } = cluster;
-  const entry: Entry = deletion.nodes === 0 ? { name, regions } : { name, regions, ...deletion };
+  const { name, regions, groups } = cluster;
+  const entry: Entry = { name, regions, ...inIdentity(groups), ...(deletion.nodes > 0 && deletion) };
   const value = encoder.encode(JSON.stringify(entry));
   const records = encodeRecords([{ format: "json", headers: [], value }]);
   return appendCommand(CATALOGUE, { count: 1, records }, { expectedSeq });
@@ -170,8 +171,8 @@ function listedIn(page: Page): readonly Listed[] {
   return page.batches.flatMap(({ start, records }) =>
     decodeRecords(records).map(({ value }, at) => {
       // Clients can't append to this log.
-      const { name, regions, ...deletion } = JSON.parse(decoder.decode(value)) as Entry;
-      return { ...unlisted, ...deletion, cluster: clusterOf(name, regions), version: start + at + 1 };
+      const { name, regions, groups, ...deletion } = JSON.parse(decoder.decode(value)) as Entry;
+      return { ...unlisted, ...deletion, cluster: clusterOf(name, regions, groups), version: start + at + 1 };
     }),
   );
 }

@@ -143,10 +143,10 @@ export class PageReader {
     consistency: Consistency["consistency"],
   ): Promise<FoundPage> {
     const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null } = this.#options;
-    const { world, router } = this.#at.api;
+    const { world, groups } = this.#at.api;
     const minIndex = toIndex(this.#seenIndex);
     const asked = { kind: "page", name: this.#log, from, until, recordsMax, bytesMax } as const;
-    const answer = await router.query(this.atSameNode(call), this.#at.cluster, () => {
+    const answer = await groups.query(this.atSameNode(call), this.#at.cluster, this.#log, () => {
       const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
     });

@@ -29,6 +29,8 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
     `There is no log ${log}${deleted ? ": it was deleted, or its time is over" : ""}.`,
   "log-gone": (_, log) => `The log ${log} is deleted, but has forks.`,
   "log-exists": (_, log) => `The log ${log} exists with other settings.`,
+  moved: (_, log) => `The log ${log} is in another group.`,
+  "name-taken": (_, log) => `The name ${log} was used in another group than the source of this fork.`,
   "log-incomplete": (_, log) => `The log ${log} is being restored.`,
   overtaken: (_, log) => `Something newer happened to the log ${log} while this was on its way.`,
   "log-closed": (_, log) => `The log ${log} is closed.`,

@@ -1,6 +1,7 @@
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import type { OutcomeOf } from "../log/outcome.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf, DoneAnswer, ResultOf } from "../transport/answers.ts";
@@ -19,7 +20,7 @@ import type {
   TransferRequest,
 } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
-import { Attempts, canRepeat } from "./attempts.ts";
+import { Attempts, canRepeat, failureProblem } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
@@ -31,8 +32,8 @@ import type { Call, World } from "./world.ts";
 const wakeMs = 1_000;
 
 /**
- * Sends requests to the nodes of a cluster, one after the other, until one answers or the time is over. A command that
- * may have happened is sent again only if that can't make it happen twice.
+ * Sends requests to the nodes of one group, one after the other, until one answers or the time is over. A command that
+ * may have happened is sent again only if that can't make it happen twice. `Groups` finds the group of a log.
  */
 export class Router {
   readonly #world: World;
@@ -146,7 +147,7 @@ export class Router {
 
   /** Waits between two attempts. `main` is created at first use. If a node is lost, the others may still serve. */
   async #pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
-    if (cluster.name !== MAIN || !attempts.takeBootstrap()) return attempts.pause(isNamed);
+    if (clusterNameOf(cluster.name) !== MAIN || !attempts.takeBootstrap()) return attempts.pause(isNamed);
     try {
       await bootstrap(call.nodes, cluster, attempts.leftMs());
     } catch (error) {
@@ -158,7 +159,10 @@ export class Router {
     }
   }
 
-  /** Asks one node, and learns newer members from its answer. A request without an answer may have happened. */
+  /**
+   * Asks one node, and learns the members and groups from its answer. A request without an answer may have happened. Throws the
+   * problem `moved`: then no node of this group can have served the request.
+   */
   async #ask<R extends Request>(
     call: Call,
     cluster: Cluster,
@@ -170,9 +174,15 @@ export class Router {
     const options = { timeoutMs, mayHandOn, knownIndex, knownRecoveryTerm };
     this.#silent.asked(node, this.#world.now());
     try {
-      const { answer, members } = await call.nodes.ask(node, { ...request, ...call.carried }, options);
+      const { answer, members, groups } = await call.nodes.ask(
+        node,
+        { ...request, ...call.carried },
+        options,
+      );
       this.#silent.answered(node);
       if (members !== null) this.#roster.learn(cluster, members);
+      if (groups !== undefined || answer.kind !== "failure") this.#roster.learnGroups(cluster, groups ?? 1);
+      if (answer.kind === "failure" && answer.reason === "moved") throw failureProblem("moved", cluster.name);
       return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;

@@ -1,8 +1,9 @@
+import { MAIN } from "../http/scope.ts";
 import { type ConfigurationMark, compareMarks } from "../raft/configuration.ts";
 import { toIndex } from "../raft/types.ts";
 import type { NodeAddress } from "../transport/calls.ts";
 import type { Failure, Members } from "../transport/protocol.ts";
-import type { Cluster } from "./cluster.ts";
+import { type Cluster, groupsOf } from "./cluster.ts";
 
 /** The node to send a command to, and how. */
 export interface Target {
@@ -134,6 +135,26 @@ function lastIf(
  */
 export class Roster {
   readonly #newest = new Map<string, { readonly cluster: Cluster; readonly mark: ConfigurationMark }>();
+  /** The groups of each cluster, by the name of any of them. */
+  readonly #groups = new Map<string, readonly Cluster[]>();
+
+  /** All groups of a cluster. Null: no node of `main` has answered yet. The catalogue has the number for the other clusters. */
+  groups(cluster: Cluster): readonly Cluster[] | null {
+    if (cluster.name !== MAIN) this.learnGroups(cluster, cluster.groups);
+    return this.#groups.get(cluster.name) ?? null;
+  }
+
+  /** The same group, with the true number of groups, once one of its nodes has answered. */
+  exact(group: Cluster): Cluster {
+    return { ...group, groups: this.groups(group)?.length ?? group.groups };
+  }
+
+  /** A node reported how many groups its cluster has. The number never changes. */
+  learnGroups(cluster: Cluster, count: number): void {
+    if (this.#groups.has(cluster.name)) return;
+    const groups = groupsOf(cluster, count);
+    for (const { name } of groups) this.#groups.set(name, groups);
+  }
 
   /**
    * The cluster with its present members, or those of its bootstrap if nothing newer is known. Each change of members gives a new

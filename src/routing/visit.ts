@@ -1,13 +1,15 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
-import type { Problem } from "../http/problem.ts";
+import { Problem } from "../http/problem.ts";
 import { clusterNameIn } from "../http/scope.ts";
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
+import { groupIdOf } from "../log/slot.ts";
 import type { Command, Settings } from "../log/types.ts";
 import { type Index, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
 import type {
   Description,
+  Moved,
   NoLog,
   Query,
   QueryAnswer,
@@ -16,6 +18,7 @@ import type {
 } from "../transport/protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import { Directory } from "./directory.ts";
+import { type Found, Groups, type LogQuery } from "./groups.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
 import { Roster } from "./targets.ts";
@@ -37,10 +40,11 @@ export async function visit(c: Context<AppEnv>, api: Api, timeoutMs: number): Pr
 /** The time until a call's deadline, ms. */
 export const leftMs = ({ api, call }: Pick<Visit, "api" | "call">): number => call.deadline - api.world.now();
 
-/** State that all resources share in the memory of one isolate: known leaders, members and clusters. */
+/** State that all resources share in the memory of one isolate: known leaders, members, groups and clusters. */
 export interface Api {
   readonly world: World;
   readonly router: Router;
+  readonly groups: Groups;
   readonly roster: Roster;
   readonly directory: Directory;
 }
@@ -49,7 +53,7 @@ export interface Api {
 export function createApi(world: World): Api {
   const roster = new Roster();
   const router = new Router(world, roster);
-  return { world, router, roster, directory: new Directory(router) };
+  return { world, router, groups: new Groups(router, roster), roster, directory: new Directory(router) };
 }
 
 /** The parameters of every read, see `consistencyQuery`. */
@@ -67,24 +71,67 @@ export const newest = { consistency: "linearizable", min_index: 0 } as const;
 /** The consistency of any node that has committed this index. Such a node need not ask the leader. */
 export const notOlderThan = (index: number): Freshness => ({ consistency: "local", min_index: index });
 
-/** Asks a cluster, without a wait. Throws the problems of `Router.query`. */
-export function ask<Q extends Query>(
+/** Asks about one log, without a wait. Throws the problems of `Router.query`. */
+export function ask<Q extends LogQuery>(
   { api, call, cluster }: Visit,
   query: Q,
-  { consistency, min_index }: Freshness,
+  fresh: Freshness,
+): Promise<Found<Q>> {
+  const request = requestOf(query, fresh);
+  return api.groups.query(call, cluster, query.name, () => request);
+}
+
+/** Asks the visit's group about all its logs. The other groups of the cluster need `inEachGroup`. Throws as `ask`. */
+export function askGroup<Q extends Exclude<Query, LogQuery>>(
+  { api, call, cluster }: Visit,
+  query: Q,
+  fresh: Freshness,
 ): Promise<QueryAnswer<ResultOf<Q>>> {
-  const request = { kind: "query", query, consistency, minIndex: toIndex(min_index) } as const;
+  const request = requestOf(query, fresh);
   return api.router.query(call, cluster, () => request);
 }
 
-/** The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`. */
-export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog>, log: string): R {
-  if (isNoLog(result)) throw refusalProblem({ reason: result.kind }, log);
-  return result;
+const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshness): QueryRequest<Q> => ({
+  kind: "query",
+  query,
+  consistency,
+  minIndex: toIndex(min_index),
+});
+
+/**
+ * Does some work in each group of a cluster, all at once. The results are in the order of the groups. A new isolate first works in
+ * the first group of `main`, whose nodes say how many groups there are: `work` must ask one of them.
+ */
+export async function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
+  const { roster } = at.api;
+  const done = roster.groups(at.cluster) === null ? [await work(at)] : [];
+  const left = (roster.groups(at.cluster) ?? []).slice(done.length);
+  return [...done, ...(await Promise.all(left.map((cluster) => work({ ...at, cluster }))))];
 }
 
-function isNoLog(result: QueryResult): result is NoLog {
-  return result.kind === "log-not-found" || result.kind === "log-gone";
+/** A visit to the group with this id. Throws the problems `group-not-found` and `no-leader`. */
+export async function inGroup(at: Visit, id: string): Promise<Visit> {
+  const { roster } = at.api;
+  if (id === "0") return at;
+  if (roster.groups(at.cluster) === null) await askGroup(at, { kind: "ends", names: [] }, notOlderThan(0));
+  const groups = roster.groups(at.cluster) ?? [];
+  const cluster = groups.find(({ name }) => groupIdOf(name) === id);
+  if (cluster !== undefined) return { ...at, cluster };
+  const ids = groups.map(({ name }) => groupIdOf(name)).join(", ");
+  throw new Problem("group-not-found", `The cluster ${at.cluster.name} has no group ${id}, only: ${ids}.`);
+}
+
+/** The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`, and in a node `moved`. */
+export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog | Moved>, log: string): R {
+  if (!isNoLog(result)) return result;
+  throw refusalProblem(
+    result.kind === "moved" ? { reason: "moved", slot: result.slot } : { reason: result.kind },
+    log,
+  );
+}
+
+function isNoLog(result: QueryResult): result is NoLog | Moved {
+  return result.kind === "log-not-found" || result.kind === "log-gone" || result.kind === "moved";
 }
 
 /** The outcome of a command. Throws the problems of `Router.command`, and those of refusals. */
@@ -93,7 +140,7 @@ export async function carryOut<C extends Command>(
   command: C,
   explain: (refusal: Refusal, log: string) => Problem = refusalProblem,
 ): Promise<DoneOutcome<C>> {
-  const outcome = await api.router.command(call, cluster, command);
+  const outcome = await api.groups.command(call, cluster, command);
   if (!isRefused(outcome)) return outcome;
   const { refusal }: Refused = outcome;
   throw explain(refusal, command.name);

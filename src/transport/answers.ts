@@ -29,17 +29,17 @@ const answerKinds = {
 
 /** The kinds of results of each kind of query. */
 const resultKinds = {
-  page: ["page", "log-not-found", "log-gone"],
-  describe: ["description", "log-not-found", "log-gone"],
+  page: ["page", "log-not-found", "log-gone", "moved"],
+  describe: ["description", "log-not-found", "log-gone", "moved"],
   ends: ["ends"],
   names: ["names"],
   logs: ["logs"],
-  documents: ["documents", "log-not-found", "log-gone"],
+  documents: ["documents", "log-not-found", "log-gone", "moved"],
   usage: ["usage"],
   quotas: ["quotas"],
   rows: ["rows"],
   archived: ["archived"],
-  export: ["exported", "log-not-found", "log-gone"],
+  export: ["exported", "log-not-found", "log-gone", "moved"],
 } as const satisfies Readonly<Record<Query["kind"], readonly QueryResult["kind"][]>>;
 
 /** The results that a query of this kind can have. */

@@ -186,6 +186,7 @@ export function resultCostMs(result: QueryResult): number {
       return result.rows * costMs.row;
     case "quotas":
     case "description":
+    case "moved":
     case "log-not-found":
       return costMs.row;
     case "log-gone":

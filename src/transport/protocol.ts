@@ -32,6 +32,8 @@ export interface Carried {
   readonly tenant?: string;
   /** The limits in the request's token. */
   readonly limits?: Limits;
+  /** The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. */
+  readonly slot?: number;
 }
 
 /** A request that the leader refuses if something newer has happened since it began. */
@@ -242,7 +244,8 @@ export type QueryResult =
   | Exported
   | UsagePart
   | { readonly kind: "quotas"; readonly quotas: readonly Quota[] }
-  | NoLog;
+  | NoLog
+  | Moved;
 
 export interface UsagePart extends Usage {
   readonly kind: "usage";
@@ -255,6 +258,12 @@ export interface UsagePart extends Usage {
 /** `log-gone`: deleted, but forks still need it. */
 export interface NoLog {
   readonly kind: "log-not-found" | "log-gone";
+}
+
+/** The name has an alias: its logs are in the group that has `slot`. */
+export interface Moved {
+  readonly kind: "moved";
+  readonly slot: number;
 }
 
 export interface Page {
@@ -397,6 +406,8 @@ export const failureReasons = [
   "outcome-unknown",
   /** The node is not a member, so it can't become the leader. */
   "no-such-peer",
+  /** The log has a slot of another group. */
+  "moved",
   /** This node belongs to no cluster. */
   "no-such-cluster",
   /** Its cluster is deleted. */
@@ -418,4 +429,6 @@ export interface Members {
 export interface Reply<A extends Answer = Answer> {
   readonly answer: A;
   readonly members: Members | null;
+  /** How many groups the node's cluster has. Absent: one, or the node belongs to no cluster. */
+  readonly groups?: number | undefined;
 }

@@ -40,16 +40,17 @@ export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
 }
 
 /** A reply as the body of an answer. */
-export const encodeReply = ({ answer, members, arrivedAt }: DatedReply): Uint8Array =>
-  pack([answer, members, arrivedAt]);
+export const encodeReply = ({ answer, members, arrivedAt, groups }: DatedReply): Uint8Array =>
+  pack(groups === undefined ? [answer, members, arrivedAt] : [answer, members, arrivedAt, groups]);
 
 /** Decodes what `encodeReply` gave, as an answer to `request`. Throws `CodecError`. */
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
-  const [answer, members, arrivedAt] = unpack(body);
+  const [answer, members, arrivedAt, groups] = unpack(body);
   return {
     answer: answerTo(request, toAnswer(withField<Answer>(answer, "kind"))),
     members: members === null ? null : withField<Members>(members, "configurationIndex"),
     arrivedAt: toNatural(arrivedAt),
+    ...(groups !== undefined && { groups: toNatural(groups) }),
   };
 }
 

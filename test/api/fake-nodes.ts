@@ -1,6 +1,7 @@
 import { decide } from "../../src/log/decide.ts";
 import type { Outcome } from "../../src/log/outcome.ts";
 import type { Command } from "../../src/log/types.ts";
+import { isForeign } from "../../src/node/node.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
 import {
   bootstrapIdentity,
@@ -39,6 +40,7 @@ import { FakeMembership, membersOfPlaced, type Placed, peersOf } from "./fake-me
 export type Fault = FailureReason | "lost-before" | "lost-after";
 
 interface Ask {
+  readonly group: string;
   readonly node: number;
   readonly request: Request;
   readonly options: AskOptions;
@@ -96,14 +98,15 @@ export class FakeNodes implements Nodes {
     options: AskOptions,
   ): Promise<Reply<AnswerOf<R>>> {
     this.#reach(address);
-    this.asked.push({ node: address.id, request, options });
+    this.asked.push({ group: address.cluster, node: address.id, request, options });
     const fault = this.faults.get(nameOf(address))?.shift();
     if (fault === "lost-before") throw new TransportError("lost");
     const leader = this.leaders.get(address.cluster) ?? null;
     const failed = fault !== undefined && fault !== "lost-after";
     const answer = failed ? failure(fault, leader) : this.#answer(address, request, options, leader);
     if (fault === "lost-after") throw new TransportError("lost");
-    return { answer: answerTo(request, answer), members: this.#membersAfter(address, options) };
+    const groups = this.#nodes.get(nameOf(address))?.identity.groups;
+    return { answer: answerTo(request, answer), members: this.#membersAfter(address, options), groups };
   }
 
   async status(address: NodeAddress): Promise<Status | null> {
@@ -205,7 +208,9 @@ export class FakeNodes implements Nodes {
   #answer(address: NodeAddress, request: Request, options: AskOptions, leader: number | null): Answer {
     if ((this.deletions.get(nameOf(address))?.eraseAt ?? null) !== null)
       return failure("cluster-deleted", null);
-    if (this.#nodes.get(nameOf(address))?.phase !== "started") return failure("no-such-cluster", null);
+    const node = this.#nodes.get(nameOf(address));
+    if (node?.phase !== "started") return failure("no-such-cluster", null);
+    if (isForeign(request, node.identity)) return failure("moved", null);
     if (this.#isOut(address)) return failure("not-leader", leader);
     if (request.kind === "recover") return this.#recover(address, request.lost, leader);
     if (request.kind === "query" && request.consistency === "local") return this.#query(address, request);

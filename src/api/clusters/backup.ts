@@ -10,7 +10,7 @@ import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
 import { binary, queryWith, route } from "../../routing/api-route.ts";
-import { ask, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
+import { askGroup, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
 
 const backupType = "application/vnd.timberline.backup";
@@ -97,7 +97,7 @@ export class BackupSource {
   async rowsAfter(after: Index, consistency: Freshness): Promise<QueryAnswer<Rows>> {
     this.#queries += 1;
     const query = { kind: "rows", after, bytesMax: partBytesMax, countMax: partRowsMax } as const;
-    return ask(await this.#visit(), query, consistency);
+    return askGroup(await this.#visit(), query, consistency);
   }
 
   /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
@@ -151,7 +151,7 @@ export class BackupSource {
     for (let next = from; next < until; ) {
       this.#queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: partBytesMax } as const;
-      const answer = await ask(await this.#visit(), query, notOlderThan(index));
+      const answer = await askGroup(await this.#visit(), query, notOlderThan(index));
       const { result } = answer;
       this.#endMin = Math.max(this.#endMin, answer.index);
       if (result.entries.length > 0) yield { kind: "archived", entries: result.entries };

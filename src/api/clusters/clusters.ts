@@ -1,11 +1,13 @@
 import { Problem } from "../../http/problem.ts";
 import { clusterNameIn, MAIN } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
+import { groupCounts } from "../../log/slot.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { bootstrap, clusterExists } from "../../routing/bootstrap.ts";
 import {
   type Cluster,
   clusterOf,
+  inIdentity,
   isClusterSize,
   mainCluster,
   mainRegions,
@@ -23,6 +25,7 @@ export const clusterOutput = z
     regions: z
       .array(z.string())
       .describe("The regions of its first nodes. Its status shows the present members."),
+    groups: z.int().optional().describe("Only if it has several: how many Raft groups share its logs."),
     erased_at: z
       .int()
       .optional()
@@ -30,8 +33,16 @@ export const clusterOutput = z
   })
   .openapi("Cluster", { example: { name: "eu", regions: ["weur", "eeur", "enam"] } });
 
-function outputOf({ name, regions }: Cluster, eraseAt: number | null = null): z.infer<typeof clusterOutput> {
-  return { name, regions: [...regions], ...(eraseAt !== null && { erased_at: eraseAt }) };
+function outputOf(
+  { name, regions, groups }: Cluster,
+  eraseAt: number | null = null,
+): z.infer<typeof clusterOutput> {
+  return {
+    name,
+    regions: [...regions],
+    ...inIdentity(groups),
+    ...(eraseAt !== null && { erased_at: eraseAt }),
+  };
 }
 
 const clusterInput = z
@@ -44,6 +55,12 @@ const clusterInput = z
       .optional()
       .describe(
         "The region of each node: 1, 3, 5 or 7 regions, which may repeat. By default, the regions of `main`. Nodes for `sam`, `afr` and `me` start in other regions.",
+      ),
+    groups: z
+      .literal(groupCounts)
+      .optional()
+      .describe(
+        "How many Raft groups share its logs, each with a leader and nodes of its own. By default 1. It can't be changed later.",
       ),
   })
   .openapi("ClusterInput", { example: { regions: ["weur", "eeur", "enam"] } });
@@ -61,7 +78,7 @@ export const bootstrapCluster = route({
   },
   async handle({ c, api, query, body }) {
     const call = callOf(c, api.world, query.timeout_ms);
-    const { cluster, isNew } = await put(api, call, clusterNameIn(c), body?.regions ?? null);
+    const { cluster, isNew } = await put(api, call, clusterNameIn(c), body ?? {});
     return c.json(outputOf(cluster), isNew ? 201 : 200);
   },
 });
@@ -71,7 +88,7 @@ async function put(
   { directory, world }: Api,
   call: Call,
   name: string,
-  asked: readonly string[] | null,
+  asked: z.infer<typeof clusterInput>,
 ): Promise<{ readonly cluster: Cluster; readonly isNew: boolean }> {
   const listed = name === MAIN ? null : await directory.find(call, name);
   if (listed !== null && listed.eraseAt !== null)
@@ -80,18 +97,20 @@ async function put(
       `The name ${name} belongs to a deleted cluster, and is not used again. Choose another.`,
     );
   const there = name === MAIN ? mainCluster(call.env) : (listed?.cluster ?? null);
-  const cluster = clusterOf(name, asked ?? there?.regions ?? mainRegions(call.env));
-  if (there !== null) assertSame(there, cluster);
-  const isNew = await bootstrap(call.nodes, cluster, call.deadline - world.now());
-  if (there === null) {
-    const added = await directory.put(call, { ...unlisted, cluster });
-    assertSame(added.cluster, cluster);
-  }
+  const regions = asked.regions ?? there?.regions ?? mainRegions(call.env);
+  const wish = clusterOf(name, regions, asked.groups ?? there?.groups);
+  // The variable `GROUPS` may have changed since the bootstrap of `main`, so only its nodes know the number.
+  if (there !== null) assertSame(name === MAIN ? { ...there, groups: wish.groups } : there, wish);
+  const { isNew, groups } = await bootstrap(call.nodes, wish, call.deadline - world.now());
+  const cluster = { ...wish, groups };
+  if (asked.groups !== undefined) assertSame(cluster, wish);
+  if (there === null) assertSame((await directory.put(call, { ...unlisted, cluster })).cluster, cluster);
   return { cluster, isNew: isNew || there === null };
 }
 
 function assertSame(there: Cluster, asked: Cluster): void {
-  if (String(there.regions) !== String(asked.regions)) throw clusterExists(there.name, there.regions);
+  if (String(there.regions) !== String(asked.regions) || there.groups !== asked.groups)
+    throw clusterExists(there.name, there);
 }
 
 const clustersOutput = z
@@ -116,7 +135,7 @@ export const listClusters = route({
     const asked = listed.filter(({ eraseAt, isErased }) =>
       isDeleted ? eraseAt !== null && !isErased : eraseAt === null,
     );
-    const main = isDeleted ? [] : [outputOf(mainCluster(c.env))];
+    const main = isDeleted ? [] : [outputOf(api.roster.exact(mainCluster(c.env)))];
     return c.json({
       clusters: [...main, ...asked.map(({ cluster, eraseAt }) => outputOf(cluster, eraseAt))],
     });

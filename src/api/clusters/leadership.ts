@@ -9,7 +9,7 @@ import type { NodeId, Term } from "../../raft/types.ts";
 import { json, type Route, route } from "../../routing/api-route.ts";
 import { membersFound, statusOf } from "../../routing/bootstrap.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
-import { ask, leftMs, newest, type Visit, visit } from "../../routing/visit.ts";
+import { askGroup, leftMs, newest, type Visit, visit } from "../../routing/visit.ts";
 import type { Status } from "../../transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../transport/time.ts";
 import { surveyCluster } from "./status.ts";
@@ -104,7 +104,7 @@ export const abortNode: Route = (routes, api, { method, path }) => {
 /** A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a while. */
 async function keepAwake(at: Visit): Promise<void> {
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
-  for (let asked = 0; asked < 2; asked += 1) await ask(at, query, newest);
+  for (let asked = 0; asked < 2; asked += 1) await askGroup(at, query, newest);
 }
 
 /** The leader of a later term. Throws the problem `no-leader` if there is none in time. */

@@ -6,7 +6,7 @@ import type { MembersChange } from "../../raft/membership.ts";
 import { type NodeId, toIndex } from "../../raft/types.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { leaveSigns, reachingAll, startPrepared } from "../../routing/bootstrap.ts";
-import { type Cluster, NODES_MAX } from "../../routing/cluster.ts";
+import { type Cluster, inIdentity, NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { regions } from "../../routing/regions.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
@@ -123,8 +123,9 @@ async function attempt(
   assertSize(before.configuration, asked);
   const incomplete =
     "Not all new nodes could be reached. No member was changed: send the same request again.";
-  const add = await reachingAll(leftMs(at), setUpEach(at, before, asked), incomplete);
-  await leaveSigns(call.nodes, cluster, before);
+  const group = api.roster.exact(cluster);
+  const add = await reachingAll(leftMs(at), setUpEach({ ...at, cluster: group }, before, asked), incomplete);
+  await leaveSigns(call.nodes, group, before);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
 }
@@ -142,14 +143,14 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
 
 /** Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region. */
 async function setUpEach(
-  { call: { nodes }, cluster: { name: cluster, regions } }: Visit,
+  { call: { nodes }, cluster: { name: cluster, regions, groups } }: Visit,
   { configuration, configurationIndex }: MembersRefused,
   { add }: AskedChange,
 ): Promise<readonly NodeAddress[]> {
   const added: NodeAddress[] = [];
   let id = configuration.nextId;
   for (const { region } of add) {
-    const base = { cluster, region, regions, configuration, configurationIndex };
+    const base = { cluster, ...inIdentity(groups), region, regions, configuration, configurationIndex };
     while (!(await nodes.prepare({ cluster, id, region }, { ...base, id }))) id++;
     await startPrepared(nodes, { cluster, id, region });
     added.push({ cluster, id, region });

@@ -66,7 +66,7 @@ export const recoverMember = route({
     const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
     if (answer.kind === "failure") throw failureProblem(node, answer);
     if (answer.kind === "recover-refused") throw refusalProblem(answer);
-    await leaveSigns(at.call.nodes, at.cluster, answer);
+    await leaveSigns(at.call.nodes, at.api.roster.exact(at.cluster), answer);
     return c.json({ configuration: configurationOf(answer) });
   },
 });

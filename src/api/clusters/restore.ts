@@ -33,6 +33,7 @@ export const restoreLogs = route({
     "log-gone",
     "log-not-found",
     "source-not-found",
+    "name-taken",
     "sequence-mismatch",
     "producer-sequence-gap",
     "beyond-tail",

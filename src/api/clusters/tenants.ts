@@ -6,7 +6,15 @@ import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../log/docum
 import { TENANTS_LOG } from "../../log/limits.ts";
 import { createCommand } from "../../log/state.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
-import { ask, carryOut, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
+import {
+  ask,
+  askGroup,
+  carryOut,
+  type Freshness,
+  newest,
+  notOlderThan,
+  type Visit,
+} from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
 import type { UsageQuery } from "../../transport/protocol.ts";
 import type { TenantMeasures } from "../../transport/status.ts";
@@ -179,7 +187,7 @@ async function counted(at: Visit, prefix: string, parts: number, fresh: Freshnes
   let after: string | null = "";
   for (let part = 0; part < parts && after !== null; part += 1) {
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const { result: usage } = await ask(at, query, notOlderThan(index));
+    const { result: usage } = await askGroup(at, query, notOlderThan(index));
     logs += usage.logs;
     bytes += usage.bytes;
     after = usage.next;

@@ -23,10 +23,11 @@ import { createCommand } from "../../log/state.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";
 import { json, noLog, noWrite, type Route, route } from "../../routing/api-route.ts";
 import {
-  ask,
+  askGroup,
   carryOut,
   describeLog as described,
   type Freshness,
+  inEachGroup,
   notOlderThan,
   type Visit,
 } from "../../routing/visit.ts";
@@ -53,6 +54,7 @@ export const createLog = route({
     "log-incomplete",
     "source-not-found",
     "source-gone",
+    "name-taken",
     "content-type-mismatch",
     "beyond-tail",
     "trimmed",
@@ -163,22 +165,33 @@ export const listLogs = route({
   },
 });
 
+type Listing = Omit<LogsQuery, "limit">;
+type Listed = Pick<Logs, "logs" | "next">;
+
 /**
- * Lists up to `limit` + 1 logs: the extra one shows that a next page exists. A node looks at a few logs at a time, and serves
- * other requests in between.
+ * Merges the lists of all groups. The page ends where the first of them is cut off, because that group may have more logs right
+ * there. Each group is asked for a little more than its share.
  */
-async function listed(
-  at: Visit,
-  query: Omit<LogsQuery, "limit">,
-  limit: number,
-  options: Freshness,
-): Promise<Pick<Logs, "logs" | "next">> {
+async function listed(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
+  const groups = at.api.roster.groups(at.cluster)?.length ?? 1;
+  const share = Math.min(limit, Math.ceil((1.5 * limit) / groups) + 10);
+  const lists = await inEachGroup(at, (group) => listedIn(group, query, share, options));
+  const [next = null] = lists.flatMap(({ next }) => next ?? []).sort();
+  const logs = lists.flatMap(({ logs }) => logs).filter(({ name }) => next === null || name <= next);
+  return { logs: logs.sort((a, b) => (a.name < b.name ? -1 : 1)), next };
+}
+
+/**
+ * Lists up to `limit` + 1 logs of a group: the extra one shows that a next page exists. A node looks at a few logs at a time, and
+ * serves other requests in between.
+ */
+async function listedIn(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
   const logs: Description[] = [];
   let next = query.after;
   let freshness = options;
   for (let step = 0; step < stepsMax && logs.length <= limit; step += 1) {
     const few = { ...query, after: next, limit: limit + 1 - logs.length };
-    const { result, index } = await ask(at, few, freshness);
+    const { result, index } = await askGroup(at, few, freshness);
     logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
     next = result.next;
     if (next === null) break;

@@ -8,7 +8,7 @@ import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { route } from "../../routing/api-route.ts";
-import { ask, notOlderThan } from "../../routing/visit.ts";
+import { askGroup, notOlderThan } from "../../routing/visit.ts";
 import { clientMessage } from "../../sessions/input.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../sessions/open-socket.ts";
 import { serverMessage } from "../../sessions/output.ts";
@@ -35,7 +35,7 @@ export const openSession = route({
     const protocol = protocolOf(c);
     const at = await visit();
     // This query creates `main` if it does not exist yet, and finds out the members.
-    await ask(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
+    await askGroup(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
     return openSocket(at, { face: "session", grant, protocol, position: null });
   },
 });

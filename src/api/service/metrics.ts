@@ -5,7 +5,7 @@ import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
 import { route } from "../../routing/api-route.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
-import { ask, notOlderThan, type Visit } from "../../routing/visit.ts";
+import { ask, askGroup, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
 import { membersSeen, surveyCluster } from "../clusters/status.ts";
@@ -136,7 +136,7 @@ async function consumersOf(at: Visit, log: string): Promise<readonly Consumption
   const { result } = await ask(at, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
-  const { result: after } = await ask(at, { kind: "ends", names: [log] }, here);
+  const { result: after } = await askGroup(at, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
   return result.documents.map((document) => {
     const { position } = consumerIn(document);

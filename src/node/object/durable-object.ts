@@ -256,7 +256,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const line = servedLine(request, answer, service);
     if (line !== null) console.log(line);
     const members = knownIndex === null ? null : this.#node.membersAfter({ recoveryTerm, index: knownIndex });
-    return encodeReply({ answer, members, arrivedAt });
+    return encodeReply({ answer, members, arrivedAt, groups: this.#node.identity?.groups });
   }
 
   #prepare(sent: Identity): Response {

@@ -1,3 +1,4 @@
+import { clusterNameOf } from "../../log/slot.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { RaftTrace } from "../../raft/trace.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -113,7 +114,7 @@ export class ObjectHost implements Host {
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
     const { deliverers, guard } = this.#parts;
-    this.#delivererLink ??= new NewsLink(deliverers, this.#cluster());
+    this.#delivererLink ??= new NewsLink(deliverers, clusterNameOf(this.#cluster()));
     this.#delivererLink.tell(names).then(
       () => guard(() => heard(true)),
       () => guard(() => heard(false)),

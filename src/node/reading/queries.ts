@@ -1,5 +1,6 @@
 import { storedQuotas } from "../../log/documents.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
+import { aliasOf } from "../../log/slot.ts";
 import { isIncomplete } from "../../log/state.ts";
 import type { Span } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
@@ -73,7 +74,10 @@ export function evaluate(query: Query, storage: Storage, upTo: Index, cache = em
   if (query.kind === "logs") return logs(query, view, storage, upTo);
   if (query.kind === "ends") return { kind: "ends", ends: storage.heads(query.names, upTo).flatMap(endsOf) };
   const newest = view.life(query.name);
-  if (newest === null) return { kind: "log-not-found" };
+  if (newest === null) {
+    const slot = aliasOf(query.name, view);
+    return slot === null ? { kind: "log-not-found" } : { kind: "moved", slot };
+  }
   const life = asSeen(newest);
   if (life.deleted) return { kind: isHeld(life.id, view) ? "log-gone" : "log-not-found" };
   const { id: log } = life;

@@ -1,6 +1,6 @@
 import { ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../../log/documents.ts";
 import { batchOf } from "../../log/entry-codec.ts";
-import { systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import { ALIASES_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
 import { type Command, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
 import { firstNeeded, type LogView } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -100,9 +100,10 @@ export class Quotas {
     return null;
   }
 
-  /** Notes an entry for the log `name`, from any caller. The entry is proposed, and not written yet. */
-  proposed(name: string, entry: LogEntry): void {
-    if (name === TENANTS_LOG) this.#stored.clear();
+  /** Notes an entry for this log, from any caller. The entry is proposed, and not written yet. */
+  proposed(log: string, entry: LogEntry): void {
+    if (log === TENANTS_LOG) this.#stored.clear();
+    const name = log === ALIASES_LOG && entry.kind === "document" ? entry.key : log;
     if (this.#counts.size === 0 || systemLogs.includes(name)) return;
     for (let length = 0; length <= name.length; length += 1) {
       const count = this.#counts.get(name.slice(0, length));
@@ -152,7 +153,8 @@ function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): Failur
   return bytes !== null && growth.bytes > 0 && used.bytes + growth.bytes > bytes ? "bytes-limit" : null;
 }
 
-const mayGrow = ({ kind }: Command): boolean => ["append", "create", "consumer", "restore"].includes(kind);
+const mayGrow = ({ kind, name }: Command): boolean =>
+  ["append", "create", "consumer", "restore"].includes(kind) || name === ALIASES_LOG;
 
 /** The most that commands can add. */
 function growthMax(commands: readonly Command[]): Usage {
@@ -178,9 +180,17 @@ export function usageOf(
   storage: Storage,
   upTo: Index,
 ): UsagePart {
-  const holdings = storage.holdings({ prefix, after, limit: namesMax, upTo });
+  const range = { prefix, after, limit: namesMax, upTo };
+  const aliasLog = storage.view(upTo).life(ALIASES_LOG)?.id;
+  const aliases =
+    aliasLog === undefined ? [] : storage.documents({ ...range, log: aliasLog }).map(({ key }) => key);
+  const found = storage.holdings(range);
+  // The part ends where the first of the two lists is cut off.
+  const [next = null] = [found[namesMax - 1]?.life.name, aliases[namesMax - 1]].sort();
+  const isInPart = (name: string): boolean => next === null || name <= next;
+  const holdings = found.filter(({ life }) => isInPart(life.name));
   const needed = new Map<LogId, number>();
-  let [logs, bytes] = [0, 0];
+  let [logs, bytes] = [0, aliases.filter(isInPart).length * ITEM_BYTES];
   for (const { documents, hasForks, ...head } of holdings) {
     if (systemLogs.includes(head.life.name)) continue;
     const { id, deleted } = head.life;
@@ -190,8 +200,10 @@ export function usageOf(
     // The rows of a log's consumers are removed only with its last record.
     if (!deleted || Number.isFinite(first)) bytes += documents * ITEM_BYTES;
   }
-  const next = holdings.length === namesMax ? (holdings.at(-1)?.life.name ?? null) : null;
-  const rows = holdings.reduce((sum, { documents }) => sum + 1 + documents, needed.size * forkRows);
+  const rows = found.reduce(
+    (sum, { documents }) => sum + 1 + documents,
+    aliases.length + needed.size * forkRows,
+  );
   return { kind: "usage", logs, bytes, rows, next };
 }
 

@@ -4,8 +4,9 @@ import type { OutcomeOf } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import type { Command, DocumentCommand } from "../../log/types.ts";
 import type { Document } from "../../log/view.ts";
+import { toIndex } from "../../raft/types.ts";
 import { outcomeUnknown } from "../../routing/attempts.ts";
-import { type Api, ask, newest, type Visit } from "../../routing/visit.ts";
+import type { Api, Visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import type { ResultOf } from "../../transport/answers.ts";
 import type { Carried, Query } from "../../transport/protocol.ts";
@@ -149,7 +150,9 @@ export function backingOf(api: Api, name: string, begin: () => Call): Backing {
       return api.router.command({ ...call, ...(carried && { carried }) }, cluster, command);
     },
     async query<Q extends Query>(query: Q) {
-      return (await ask(await visit(), query, newest)).result;
+      const { call, cluster } = await visit();
+      const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
+      return (await api.router.query(call, cluster, () => request)).result;
     },
   };
 }
