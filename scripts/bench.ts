@@ -1,6 +1,7 @@
 import { choiceOf, contenderNames, withYardsticks, workloadNames } from "./bench/choice.ts";
 import { printCheck } from "./bench/commands/check.ts";
 import { printComparison } from "./bench/commands/compare.ts";
+import { printGroups } from "./bench/commands/groups.ts";
 import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
 import { printTrips } from "./bench/commands/regions.ts";
@@ -22,6 +23,7 @@ changes each of the two, but hardly their ratio.
   --keep              The same, into the file of the repository that --check compares with, and into the charts of README.md
   --check             Compares only the processor times with those that the repository keeps; exits with 1 if one is higher
   --regions HINTS     Measures the way of requests between regions instead: --regions wnam,enam,weur
+  --groups COUNTS     Measures instead how groups divide the work of appends to 1,000 logs: --groups 1,4,16
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of it instead, in ${PROFILE_FILE}; 64 means append-64
   --help              Show this
@@ -44,6 +46,7 @@ await runProgram(USAGE, async () => {
       keep: { type: "boolean", default: false },
       check: { type: "boolean", default: false },
       regions: { type: "string" },
+      groups: { type: "string" },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
@@ -51,6 +54,7 @@ await runProgram(USAGE, async () => {
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
   const seconds = values.quick ? 1 : integerOption("seconds", values.seconds, 1, 600);
   if (values.memory) return printMemory();
+  if (values.groups !== undefined) return printGroups(values.groups.split(","), seconds);
   if (values.regions !== undefined) return printTrips(values.regions.split(","));
   if (values.profile !== undefined) return printProfile(values.profile, seconds);
   const choice = choiceOf(values.only);

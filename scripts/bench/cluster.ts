@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { startCluster } from "../../src/local/cluster.ts";
+import { type ClusterOptions, startCluster } from "../../src/local/cluster.ts";
 import { untilServed } from "../../src/local/requests.ts";
 import type { Runtime } from "../../src/local/runtime.ts";
 import { withDirectory } from "./directory.ts";
@@ -17,9 +17,7 @@ export async function untilAsleep(url: string): Promise<void> {
   while (!(await status()).asleep) await setTimeout(POLL_MS);
 }
 
-interface TimberlineOptions {
-  readonly inspect?: boolean;
-}
+type TimberlineOptions = Pick<ClusterOptions, "inspect" | "vars">;
 
 /** Three nodes in one workerd process, with the log. */
 export async function startTimberline(data: string, options: TimberlineOptions = {}): Promise<Runtime> {
