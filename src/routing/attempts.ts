@@ -1,5 +1,6 @@
 import { Problem } from "../http/problem.ts";
 import type { ProblemName } from "../http/problem-table.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
 import { type AccountLimit, describeLimit } from "../transport/account-limit.ts";
 import type { Answer, FailureReason } from "../transport/protocol.ts";
@@ -79,10 +80,10 @@ export class Attempts {
   #deleted = 0;
   #hasBootstrapped = false;
 
-  constructor(world: World, call: Call, cluster: string) {
+  constructor(world: World, call: Call, group: string) {
     this.#world = world;
     this.#call = call;
-    this.#cluster = cluster;
+    this.#cluster = clusterNameOf(group);
   }
 
   /** How long the next attempt may take, ms. Throws when the time is over. */
