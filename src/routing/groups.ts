@@ -15,8 +15,11 @@ import type { Call } from "./world.ts";
 /** A query about one log. */
 export type LogQuery = Extract<Query, { readonly name: string }>;
 
-/** The answer of the log's own group, and the node that gave it. */
-export type Found<Q extends LogQuery> = QueryAnswer<Exclude<ResultOf<Q>, Moved>> & { readonly node: NodeId };
+/** The answer of the log's own group, with that group and the node that gave it. */
+export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<Q>, Moved>> {
+  readonly group: Cluster;
+  readonly node: NodeId;
+}
 
 /** Where the logs of a name are, as far as this isolate knows. */
 export interface Holder {
@@ -77,7 +80,10 @@ export class Groups {
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
     const ask = (request: () => QueryRequest<Q>) =>
-      this.#follow(call, cluster, name, (at, group) => this.#router.query(at, group, request));
+      this.#follow(call, cluster, name, async (at, group) => ({
+        ...(await this.#router.query(at, group, request)),
+        group,
+      }));
     const answer = await ask(build);
     const { kind }: QueryResult = answer.result;
     if (kind !== "log-not-found" || !this.#mayLackAlias(cluster, build())) return answer as Found<Q>;

@@ -3,6 +3,7 @@ import type { AppEnv } from "../http/env.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
+import type { Cluster } from "./cluster.ts";
 import { refusalProblem } from "./refusal.ts";
 import { type Consistency, found, renew, type Visit, waitWithin } from "./visit.ts";
 import { type Call, callOf } from "./world.ts";
@@ -29,7 +30,7 @@ export interface Bell {
   close(): void;
 }
 
-/** Opens a bell. Null: there is none now. */
+/** Opens a bell in the visit's group. Null: there is none now. */
 type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
 
 /**
@@ -48,6 +49,7 @@ export class PageReader {
   readonly #options: ReadOptions;
   /** The committed index of the last page. A later page is never older, even if it comes from another node. */
   #seenIndex: number;
+  #group: Cluster;
   /** The node of the last page. */
   #node: NodeId | undefined;
   readonly #openBell: OpenBell;
@@ -64,6 +66,12 @@ export class PageReader {
     this.#log = log;
     this.#options = options;
     this.#seenIndex = options.min_index;
+    this.#group = at.cluster;
+  }
+
+  /** The group of the last page. A socket must open there: the page's index and its id of the log mean nothing in other groups. */
+  get group(): Cluster {
+    return this.#group;
   }
 
   /**
@@ -121,7 +129,8 @@ export class PageReader {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
       if (soon.page.tail !== seq || isEnd(soon.page)) return soon;
-      this.#bell = await this.#openBell(this.#visit({ ...call, deadline: endsAt }), this.#log, empty);
+      const at = { ...this.#visit({ ...call, deadline: endsAt }), cluster: this.#group };
+      this.#bell = await this.#openBell(at, this.#log, empty);
     }
     const rung = this.#bell?.rung;
     if (rung?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), rung);
@@ -151,6 +160,7 @@ export class PageReader {
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
     });
     this.#seenIndex = answer.index;
+    this.#group = answer.group;
     this.#node = answer.node;
     const [page, index] = [found(answer, this.#log), answer.index];
     this.#end = page.next === page.tail ? { page: { ...page, from: page.next, batches: [] }, index } : null;

@@ -11,12 +11,14 @@ export function refusalProblem(refusal: Refusal, log: string): Problem {
   });
 }
 
-/** The JSON members of a refusal's problem. With two exceptions they are its fields, in snake case. */
+/** The JSON members of a refusal's problem. With three exceptions they are its fields, in snake case. */
 function membersOf(refusal: Refusal): Readonly<Record<string, unknown>> {
   if (refusal.reason === "producer-sequence-gap")
     return { expected_producer_seq: refusal.expectedSeq, received_producer_seq: refusal.receivedSeq };
   if (refusal.reason === "lease-held")
     return { holder: refusal.lease?.holder ?? null, until: refusal.lease?.until ?? null };
+  // A client can't use a slot: it names the log, and the Worker finds the group.
+  if (refusal.reason === "moved") return {};
   const { reason: _, ...fields } = refusal;
   const snakeCase = (name: string): string => name.replace(/[A-Z]/g, "_$&").toLowerCase();
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [snakeCase(name), value]));

@@ -2,6 +2,7 @@ import type { Context } from "hono";
 import { offeredProtocols } from "../http/auth/credential.ts";
 import { type AppEnv, prefixOf } from "../http/env.ts";
 import { nullIfProblem, Problem } from "../http/problem.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import { failureProblem, limitReached } from "../routing/attempts.ts";
 import type { Bell, FoundPage } from "../routing/page-reader.ts";
 import type { Visit } from "../routing/visit.ts";
@@ -29,28 +30,24 @@ export function upgradeRequired(detail: string): Problem {
 }
 
 /**
- * A WebSocket to the nearest node of the cluster that accepts it. Throws the problems `no-leader`, `account-limit` and
+ * A WebSocket to the nearest node of the visit's group that accepts it. Throws the problems `no-leader`, `account-limit` and
  * `too-many-requests`.
  */
 export async function openSocket(
-  { api, call, cluster }: Visit,
+  { api, call, cluster: group }: Visit,
   opening: Omit<SocketOpening, "cluster" | "prefix" | keyof Carried>,
 ): Promise<Response> {
-  const text = encodeOpening({
-    ...opening,
-    ...call.carried,
-    cluster: cluster.name,
-    prefix: prefixOf(call.env),
-  });
+  const cluster = clusterNameOf(group.name);
+  const text = encodeOpening({ ...opening, ...call.carried, cluster, prefix: prefixOf(call.env) });
   let isFull = false;
-  for (const node of api.router.hosts(call, cluster)) {
+  for (const node of api.router.hosts(call, group)) {
     const leftMs = call.deadline - api.world.now();
     if (leftMs <= 0) break;
     const response = await call.nodes.socket(node, text, Math.min(leftMs, attemptMsMax)).catch(nullIfLost);
     if (response?.status === 101) return response;
     isFull ||= response?.status === 429;
   }
-  throw failureProblem(isFull ? "too-many-readers" : "not-leader", cluster.name);
+  throw failureProblem(isFull ? "too-many-readers" : "not-leader", cluster);
 }
 
 function nullIfLost(error: unknown): null {
@@ -65,7 +62,7 @@ function nullIfLost(error: unknown): null {
  */
 export async function openBell(at: Visit, log: string, after: FoundPage): Promise<Bell | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
-  const grant = { actions: [], prefix: log, cluster: at.cluster.name, expiresAt: null };
+  const grant = { actions: [], prefix: log, cluster: clusterNameOf(at.cluster.name), expiresAt: null };
   const opening = { face: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
   const socket = (await openSocket(at, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;

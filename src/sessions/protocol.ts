@@ -1,4 +1,5 @@
 import type { Grant } from "../http/auth/auth.ts";
+import type { Slots } from "../log/slot.ts";
 import type { TailPosition } from "../node/reading/replica.ts";
 import type { Carried } from "../transport/protocol.ts";
 
@@ -52,13 +53,22 @@ export const closeCodes = {
 export type Face = "session" | "tail" | "events" | "bell";
 
 /** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
-export interface SocketTerms extends Carried {
+export interface SocketTerms extends Omit<Carried, "slot"> {
   readonly face: Face;
+  /** The name of the cluster, as tokens and problems have it. */
   readonly cluster: string;
+  /** Only for a session in a cluster with several groups. */
+  readonly group?: SessionGroup;
   /** The path that leads to the API, for the types of problems. */
   readonly prefix?: string;
   /** The client's permissions. */
   readonly grant: Grant;
+}
+
+/** The slots of a session's group. */
+export interface SessionGroup extends Slots {
+  /** The name that chose the group. If its slot is not among these slots, an alias has led here. */
+  readonly log: string | null;
 }
 
 /** What the Worker tells the node about a socket, after it has checked the token. */

@@ -94,6 +94,8 @@ const refusals: {
   "source-gone": [{}, {}],
   "log-incomplete": [{}, {}],
   overtaken: [{}, {}],
+  moved: [{ slot: 1 }, {}],
+  "name-taken": [{}, {}],
   "log-closed": [{ tail: toSeq(1) }, { tail: 1 }],
   "content-type-mismatch": [{ contentType: "text/plain" }, { contentType: "text/plain" }],
   "writer-sequence-regression": [{ writerSeq: "b" }, { writerSeq: "b" }],

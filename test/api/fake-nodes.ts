@@ -47,6 +47,7 @@ interface Ask {
 }
 
 interface Opened {
+  readonly group: string;
   readonly node: number;
   readonly opening: SocketOpening;
   readonly socket: FakeSocket;
@@ -174,7 +175,7 @@ export class FakeNodes implements Nodes {
     const socket = new FakeSocket();
     const fault = this.socketFaults.get(nameOf(address));
     if (fault !== undefined) return new Response("no", { status: fault });
-    this.sockets.push({ node: address.id, opening: decodeOpening(opening), socket });
+    this.sockets.push({ group: address.cluster, node: address.id, opening: decodeOpening(opening), socket });
     // Node's own takes no such status.
     return Object.defineProperties(new Response(null), {
       status: { value: 101 },

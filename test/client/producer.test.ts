@@ -127,6 +127,13 @@ describe("a producer", () => {
     expect(server.arrived.slice(before).map(({ way }) => way)).toEqual(["http"]);
   });
 
+  it("opens a new session if its log is in another group, and stores each batch once", async () => {
+    const { server, log } = scene("moved", "moved", "moved", "unanswered");
+    expect(await append(log.producer(single), 1, 2, 3)).toEqual([0, 1, 2]);
+    expect(server.log.values).toEqual([1, 2, 3]);
+    expect(server.opened).toEqual(Array(2).fill("wss://log.test/v1/sessions?log=orders"));
+  });
+
   it("goes on with a batch that was refused for now, and with those after it", async () => {
     const { server, log } = scene("fine", "too-many-requests", "fine", "fine", "no-leader");
     expect(await append(log.producer(single), 1, 2, 3, 4)).toEqual([0, 1, 2, 3]);

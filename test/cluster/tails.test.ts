@@ -3,7 +3,8 @@ import { Agent } from "undici";
 import { describe, expect, test, vi } from "vitest";
 import { type FollowOptions, followEvents } from "../../scripts/tails/follow-events.ts";
 import { followSocket } from "../../scripts/tails/follow-socket.ts";
-import { crashLeader } from "../../src/local/requests.ts";
+import { Timberline } from "../../src/client/index.ts";
+import { crashLeader, untilServed } from "../../src/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 import { PipelinedAppender } from "./pipelined-appender.ts";
 import { appendText, createLog, readFrom, send } from "./requests.ts";
@@ -181,4 +182,43 @@ describe("a session", () => {
     session.say("what?");
     expect(await session.untilClosed()).toMatchObject({ code: 1007 });
   });
+});
+
+test("with two groups, a session serves the logs of one, forks too, and the client reaches them all", async () => {
+  const making = { method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"groups":2}' };
+  await untilServed(new URL("/v1/clusters/two", cluster.url), making);
+  const client = new Timberline({ url: cluster.url, cluster: "two" });
+  // `orders` and `copy` have slots of the first group, and `source` has one of the second.
+  for (const log of ["orders", "source"]) await client.log(log).create();
+  const sessionFor = async (log: string): Promise<Socket> => {
+    const session = new Socket(cluster.url, `/v1/clusters/two/sessions?log=${log}`);
+    await session.until("welcome");
+    return session;
+  };
+  const first = await sessionFor("copy");
+  await client.log("source").fork("copy");
+  const second = await sessionFor("copy");
+  const outcomes = async (session: Socket): Promise<readonly string[]> => {
+    for (const [tail, log] of ["orders", "source", "copy"].entries())
+      session.say({ kind: "tail", tail, log });
+    await vi.waitFor(() => expect(session.said).toHaveLength(4), patience);
+    return session.said.slice(1).map(({ kind, problem }) => problem?.type ?? kind);
+  };
+  expect(await outcomes(first)).toEqual(["tailing", "/problems/moved", "/problems/moved"]);
+  expect(await outcomes(second)).toEqual(["/problems/moved", "tailing", "tailing"]);
+  const producer = { id: "writer", epoch: 0, seq: 0 };
+  second.say({ kind: "append", id: 1, log: "copy", producer, records: [{ data: "record 0" }] });
+  expect(await second.untilTexts(2, 1)).toEqual(upTo(1));
+
+  const copy = client.log("copy");
+  const seen: (string | undefined)[][] = [[], [], []];
+  const following = (["websocket", "events", "poll"] as const).map(async (via, at) => {
+    for await (const { data } of copy.tail({ from: 0, via })) seen[at]?.push(data);
+  });
+  // Each tail has had its first page, so the next record comes over its connection.
+  await vi.waitFor(() => expect(seen.flat()).toHaveLength(3), patience);
+  await using writer = copy.producer();
+  await Promise.all([writer.append({ data: "record 1" }, { close: true }), ...following]);
+  expect(seen).toEqual(Array(3).fill(upTo(2)));
+  for (const session of [first, second]) session.close();
 });

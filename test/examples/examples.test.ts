@@ -2,8 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { Store } from "../../examples/projects/key-value/store.ts";
 import { Queue } from "../../examples/projects/work-queue/queue.ts";
 import { type Log, Timberline } from "../../src/client/index.ts";
+import { untilServed } from "../../src/local/requests.ts";
 import { type LocalTimberline, startTimberline } from "../../src/testing.ts";
 import { Example } from "./example.ts";
 
@@ -55,6 +57,25 @@ test("a work queue: a worker is killed, and another one does its job; a bad job 
   const begun = () => next.lines.filter((id) => id !== "a");
   await vi.waitUntil(() => begun().length === 4, { timeout: 30_000 });
   expect(begun().toSorted()).toEqual(["b", "bad", "bad", "c"]);
+});
+
+test("the queue and the store run on a cluster with eight groups", async () => {
+  const body = JSON.stringify({ groups: 8, regions: ["weur"] });
+  const making = { method: "PUT", headers: { "Content-Type": "application/json" }, body };
+  await untilServed(new URL("/v1/clusters/eight", timberline.url), making);
+  const client = new Timberline({ url: timberline.url, cluster: "eight" });
+  const [queue, store] = [new Queue(client, "jobs", [0, 0]), new Store(client)];
+  await store.set("job", "new");
+  await queue.add("done");
+  const stop = new AbortController();
+  const working = queue.work(async ({ task, errors }) => {
+    if (errors.length === 0) throw new Error("The first attempt fails.");
+    await store.set("job", String(task));
+  }, stop.signal);
+  const { value: change } = await new Store(client).watch(1).next();
+  stop.abort();
+  await working;
+  expect(change).toEqual({ key: "job", value: "done", revision: 2 });
 });
 
 test("import: the leader crashes, then the program is killed, and the next run makes the log equal to the file", async () => {

@@ -7,17 +7,18 @@ import { Problem } from "../../http/problem.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
+import { slotsOf } from "../../log/slot.ts";
 import { route } from "../../routing/api-route.ts";
-import { askGroup, notOlderThan } from "../../routing/visit.ts";
+import type { Cluster } from "../../routing/cluster.ts";
+import { ask, askGroup, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { clientMessage } from "../../sessions/input.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../sessions/open-socket.ts";
 import { serverMessage } from "../../sessions/output.ts";
 import { messageDocs } from "./follow.ts";
 
-/** A cluster is one Raft group, so every log leads to the same nodes. Clients name a log in case that changes (decision 23). */
 const sessionLog = logName.optional().openapi({
   description:
-    "A log that the session is for; it need not exist. Today a session reaches all logs of its cluster. A later version may refuse logs that are not in the same Raft group as this log.",
+    "A log that the session is for; it need not exist. In a cluster with several groups, the session reaches only the logs of this log's group, or without it those of the first group.",
 });
 
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
@@ -30,15 +31,31 @@ export const openSession = route({
   query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
   responses: { 101: { description: "The session has begun." } },
   schemas: { SessionClientMessage: clientMessage, SessionServerMessage: serverMessage },
-  async handle({ c, grant, visit }) {
+  async handle({ c, api, query, grant, visit }) {
     if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
     const protocol = protocolOf(c);
     const at = await visit();
-    // This query creates `main` if it does not exist yet, and finds out the members.
-    await askGroup(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
-    return openSocket(at, { face: "session", grant, protocol, position: null });
+    // A tenant must not learn where the logs of others are.
+    const log = query.log?.startsWith(grant.prefix) ? query.log : null;
+    const cluster = api.roster.exact(await groupOf(at, log));
+    const { name, groups } = cluster;
+    const terms = groups === 1 ? {} : { group: { ...slotsOf({ cluster: name, groups }), log } };
+    return openSocket({ ...at, cluster }, { face: "session", grant, protocol, position: null, ...terms });
   },
 });
+
+/** The group of a log, or else the first group. Its query also creates `main` if it does not exist yet, and finds out the members. */
+async function groupOf(at: Visit, log: string | null): Promise<Cluster> {
+  if (log === null) {
+    await askGroup(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
+    return at.cluster;
+  }
+  const query = { kind: "describe", name: log } as const;
+  const { result, group } = await ask(at, query, notOlderThan(0));
+  if (result.kind !== "log-not-found" || at.api.roster.exact(group).groups === 1) return group;
+  // A node that lags may not know an alias. A client that was told `moved` would then come back to the same group.
+  return (await ask(at, query, newest)).group;
+}
 
 /** A token that may neither read nor append in this cluster can't open a session. */
 async function grantOf(c: Context<AppEnv>): Promise<Grant> {

@@ -1,0 +1,106 @@
+import { sign } from "hono/jwt";
+import { beforeEach, describe, expect, test } from "vitest";
+import { type Harness, problem } from "../api/harness.ts";
+import { from, plain, Streams } from "../streams/streams.ts";
+
+const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
+
+// Of two groups, `main` has the slots of `orders`, `copy` and `later`, and `main~8` those of `source` and `other`.
+const [lower, upper] = [
+  { from: 0, until: 0x8000 },
+  { from: 0x8000, until: 0x1_0000 },
+];
+
+let api: Streams;
+beforeEach(async () => {
+  api = new Streams({ LOCAL: "on", GROUPS: "2" });
+  await api.put("orders", plain);
+  await api.put("source", plain, "first");
+  await fork("copy");
+});
+
+const fork = (name: string) => api.sendJson("PUT", `/v1/logs/${name}`, { fork: { source: "source" } });
+
+/** The socket that a request opens. By default it comes to a new isolate. */
+async function opened(path: string, headers: Record<string, string> = upgrade, at: Harness = api.sibling()) {
+  api.nodes.sockets.length = 0;
+  await (await at.request("GET", path, { headers })).body?.cancel();
+  expect(api.nodes.sockets).toHaveLength(1);
+  return api.nodes.sockets[0];
+}
+
+describe("a session", () => {
+  test.each([
+    ["orders", "main", lower],
+    ["source", "main~8", upper],
+    ["copy", "main~8", upper],
+    ["other", "main~8", upper],
+    [null, "main", lower],
+  ])("for the log %s opens in the group %s", async (log, group, slots) => {
+    expect(await opened(`/v1/sessions${log === null ? "" : `?log=${log}`}`)).toMatchObject({
+      group,
+      opening: { cluster: "main", group: { ...slots, log } },
+    });
+  });
+
+  test("follows a name that has become a fork, although a node does not know that yet", async () => {
+    const isolate = api.sibling();
+    expect((await opened("/v1/sessions?log=later", upgrade, isolate))?.group).toBe("main");
+    await fork("later");
+    const ask = api.nodes.ask.bind(api.nodes);
+    api.nodes.ask = (node, request, options) => {
+      const lags = node.cluster === "main" && request.kind === "query" && request.consistency === "local";
+      return ask(
+        node,
+        lags ? { ...request, query: { kind: "describe", name: "missing" } } : request,
+        options,
+      );
+    };
+    expect((await opened("/v1/sessions?log=later", upgrade, isolate))?.group).toBe("main~8");
+  });
+
+  test("needs no leader for a log that exists, and its problem names the cluster", async () => {
+    for (const group of ["main", "main~8"]) api.nodes.leaders.set(group, null);
+    expect((await opened("/v1/sessions?log=copy"))?.group).toBe("main~8");
+    for (const id of [1, 2, 3]) api.nodes.socketFaults.set(`main~8/${id}`, 404);
+    for (const log of ["copy", "other"])
+      expect(await api.send("GET", `/v1/sessions?log=${log}`, { headers: upgrade })).toMatchObject(
+        problem(503, "no-leader", { detail: expect.stringContaining("the cluster main answered") }),
+      );
+  });
+
+  test("does not show a tenant where the logs of others are", async () => {
+    const secret = "a secret of a good length, for tests";
+    const guarded = Object.assign(new Streams({ JWT_SECRET: secret, GROUPS: "2" }), { nodes: api.nodes });
+    const token = await sign({ actions: ["read"], prefix: "s", exp: Date.now() / 1_000 + 60 }, secret);
+    const headers = { ...upgrade, Authorization: `Bearer ${token}` };
+    expect((await opened("/v1/sessions?log=copy", headers, guarded))?.group).toBe("main");
+    expect((await opened("/v1/sessions?log=source", headers, guarded))?.group).toBe("main~8");
+  });
+
+  test("of a cluster with one group knows nothing of groups, and costs one query", async () => {
+    api = new Streams();
+    await api.put("orders", plain);
+    api.nodes.asked.length = 0;
+    expect((await opened("/v1/sessions?log=other"))?.opening).not.toHaveProperty("group");
+    expect(api.nodes.asked).toHaveLength(1);
+  });
+});
+
+describe.each(["source", "copy"])("a reader of %s", (log) => {
+  const records = `/v1/logs/${log}/records?from=1&consistency=local&min_index=1000`;
+  test.each([
+    ["tail", records, upgrade],
+    ["events", records, { Accept: "text/event-stream" }],
+    ["bell", `${records}&wait=5000`, { Accept: "application/json" }],
+    ["bell", `/v1/stream/${log}${from(1, "&live=long-poll")}`, {}],
+  ])("gets its %s in the log's group, with an index of that group: %s", async (face, path, headers) => {
+    const index = Number((await api.read(log)).headers.get("Timberline-Index"));
+    const socket = await opened(path, headers);
+    expect(socket).toMatchObject({
+      group: "main~8",
+      opening: { face, cluster: "main", grant: { cluster: "main" }, position: { minIndex: index } },
+    });
+    expect(socket?.opening).not.toHaveProperty("slot");
+  });
+});
