@@ -4,10 +4,10 @@ import { createCommand } from "../../src/log/state.ts";
 import { Deletable } from "../../src/node/object/deletable.ts";
 import { archivePrefix } from "../../src/node/object/object-host.ts";
 import { bootstrap } from "../../src/routing/bootstrap.ts";
-import { clusterOf } from "../../src/routing/cluster.ts";
+import { type Cluster, clusterOf, groupsOf } from "../../src/routing/cluster.ts";
 import { deleteCluster, truthOf, undeleteCluster } from "../../src/routing/deletion.ts";
 import { unlisted } from "../../src/routing/directory.ts";
-import { createApi } from "../../src/routing/visit.ts";
+import { askGroup, createApi, newest } from "../../src/routing/visit.ts";
 import type { Call } from "../../src/routing/world.ts";
 import type { Deletion } from "../../src/transport/calls.ts";
 import { FakeNodes } from "../api/fake-nodes.ts";
@@ -120,10 +120,10 @@ function bucketOf(names: Set<string>): R2Bucket {
 }
 
 /** The node of cluster "a" that was told of its deletion, and whose alarm rings when its time has come. */
-async function ringing(truth: Deletion, volumes = new Set<string>()) {
+async function ringing(truth: Deletion, volumes = new Set<string>(), known = told) {
   const deeds: string[] = [];
   const storage = {
-    kv: new Map<string, unknown>([["deletion", told]]),
+    kv: new Map<string, unknown>([["deletion", known]]),
     sync: async () => {},
     setAlarm: async () => void deeds.push("alarm set"),
     deleteAlarm: async () => void deeds.push("alarm deleted"),
@@ -172,4 +172,29 @@ test("a deleted cluster takes its own volumes along, and none of another cluster
   const volumes = new Set([...volumesOf("here", "a"), ...others]);
   await ringing(erased, volumes);
   expect([...volumes]).toEqual(others);
+});
+
+test("a cluster with groups is refused, taken back and erased in all of them", async () => {
+  const { api, call } = isolate();
+  const cluster = clusterOf("a", ["weur", "weur", "weur"], 4);
+  const groups = groupsOf(cluster);
+  await bootstrap(nodes, cluster, 1_000);
+  await api.directory.put(call(), { ...unlisted, cluster });
+  const ends = { kind: "ends", names: [] } as const;
+  const ask = (group: Cluster) => askGroup({ api, call: call(), cluster: group }, ends, newest);
+  const answers = () => Promise.all(groups.map((group) => ask(group).catch((problem: unknown) => problem)));
+  await deleteCluster(api, call(), "a");
+  expect(await answers()).toMatchObject(Array(4).fill({ kind: "cluster-deleted" }));
+  await undeleteCluster(api, call(), "a");
+  expect(await answers()).toMatchObject(Array(4).fill({ kind: "result" }));
+  await deleteCluster(api, call(), "a");
+  now = 1_000;
+  const volumes = new Set(groups.map(({ name }) => `${archivePrefix(nodesOf("here"), name)}volume`));
+  for (const [at, { name }] of groups.entries()) {
+    const deletion = nodes.deletions.get(`${name}/3`);
+    const truth = await truthOf(api, call(), deletion?.cluster ?? "");
+    if (deletion === undefined || truth === null) throw new Error(`${name} was not told`);
+    expect((await ringing(truth, volumes, deletion)).deeds).toEqual(["all deleted"]);
+    expect(volumes.size).toBe(3 - at);
+  }
 });
