@@ -33,6 +33,8 @@ export class KnownSubscription {
   #news: ChangedLogs;
   /** Whether a report has named one of its streams since this instance started. */
   #isBusy = false;
+  /** The earliest time to repeat a look that had a gap, ms since the epoch. A report ends this pause. */
+  #looksAgainAt = 0;
 
   /** `isChecked`: it has no unchecked news from before. Otherwise any of its streams may have records. */
   constructor(stored: Stored, isChecked = false) {
@@ -89,7 +91,14 @@ export class KnownSubscription {
       this.#isBusy = true;
       if (this.rank === 0) this.rank = -1;
     }
+    if (news === "all" || news.size > 0) this.#looksAgainAt = 0;
     this.addNews(news);
+  }
+
+  /** Notes that a look had a gap. All streams are checked again at `at`, or at once if there is other news. */
+  missed(at: number): void {
+    if (!this.hasNews) this.#looksAgainAt = at;
+    this.addNews("all");
   }
 
   addNews(news: ChangedLogs): void {
@@ -107,7 +116,9 @@ export class KnownSubscription {
   nextAt(): number | null {
     if (this.isQueued) return null;
     const { subscription } = this.#stored;
-    if (this.deliveringUntil === null || subscription.wake === null) return dueAt(subscription, this.hasNews);
+    const at = dueAt(subscription, this.hasNews);
+    if (subscription.wake === null) return at === null ? null : Math.max(at, this.#looksAgainAt);
+    if (this.deliveringUntil === null) return at;
     return Math.min(this.deliveringUntil, subscription.wake.lease?.until ?? this.deliveringUntil);
   }
 }

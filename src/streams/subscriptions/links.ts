@@ -1,3 +1,4 @@
+import type { Problem } from "../../http/problem.ts";
 import { isStreamPath, matchesGlob } from "./configuration.ts";
 import type { Link, Subscription, SubscriptionConfiguration } from "./state.ts";
 
@@ -16,7 +17,14 @@ export interface StreamEnds {
 /** The bounds of streams, by path. Streams that do not exist are left out. */
 export type EndsByPath = ReadonlyMap<string, StreamEnds>;
 
-/** The state of a subscription's streams at one moment. */
+/** What a look has missed, because a group did not answer. */
+export interface Gap {
+  /** The streams that were not found, and may be in that group. They count as unchanged, never as deleted. */
+  readonly paths: ReadonlySet<string>;
+  readonly problem: Problem;
+}
+
+/** The state of a subscription's streams, at one moment for each group. */
 export interface Look {
   /** The ends of its links and of `found`. */
   readonly ends: EndsByPath;
@@ -26,6 +34,8 @@ export interface Look {
   readonly isWhole: boolean;
   /** How many links the subscription may have. */
   readonly linksMax: number;
+  /** Undefined: all groups that were asked have answered. */
+  readonly gap?: Gap | undefined;
 }
 
 /** Whether the pattern matches a stream. It never matches the wake stream, or the subscription would wake itself. */
@@ -70,7 +80,7 @@ export function unlinked(subscription: Subscription, path: string): Subscription
  */
 export function relinked(subscription: Subscription, look: Look): Subscription {
   const { ends, found, isWhole, linksMax } = look;
-  const there = kept(subscription, ends).map((link) => inPresentLife(link, ends.get(link.path)));
+  const there = kept(subscription, look).map((link) => inPresentLife(link, ends.get(link.path)));
   const fresh = found.flatMap((path) => {
     const stream = ends.get(path);
     if (stream === undefined) return [];
@@ -83,13 +93,13 @@ export function relinked(subscription: Subscription, look: Look): Subscription {
 }
 
 /** Whether streams were left out for lack of room, and there is room now. */
-export function hasRoomAgain(subscription: Subscription, { ends, linksMax }: Look): boolean {
-  return subscription.lacksRoom && kept(subscription, ends).length < linksMax;
+export function hasRoomAgain(subscription: Subscription, look: Look): boolean {
+  return subscription.lacksRoom && kept(subscription, look).length < look.linksMax;
 }
 
-/** The links of streams that exist, or that were linked by name. */
-function kept({ links }: Subscription, ends: EndsByPath): readonly Link[] {
-  return links.filter(({ path, isExplicit }) => isExplicit || ends.has(path));
+/** The links of streams that exist or may exist, or that were linked by name. */
+function kept({ links }: Subscription, { ends, gap }: Look): readonly Link[] {
+  return links.filter(({ path, isExplicit }) => isExplicit || ends.has(path) || gap?.paths.has(path));
 }
 
 /** The links as a wake reports them: with their current tails, and without trimmed records, which nobody can read. */

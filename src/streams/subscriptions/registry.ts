@@ -19,6 +19,9 @@ const safetyMs = 60_000;
  */
 const pausedMsMax = 2_000;
 
+/** The pause before a look that had a gap is repeated, ms. */
+const gapMs = 2_000;
+
 /** What the subscriptions of a cluster need from the world around them. */
 export interface RegistryParts {
   /** The time, ms since the epoch. */
@@ -181,6 +184,13 @@ export class Registry {
     const at = known.hasLateLook ? this.#around.now() + pausedMsMax : known.nextAt();
     const waitMs = Math.min(pausedMsMax, this.#pace.waitMs(known.tenant));
     if (at !== null) this.#around.arm(waitMs === 0 ? at : Math.max(at, this.#around.now() + waitMs));
+  }
+
+  /** Makes sure that a look with a gap is repeated. The group may have reported its news already, and will not do so again. */
+  lookAgain(id: string): void {
+    const known = this.find(id);
+    known?.missed(this.#around.now() + gapMs);
+    if (known !== null) this.arm(known);
   }
 
   async #write(known: KnownSubscription, subscription: Subscription, version: number): Promise<boolean> {

@@ -1,5 +1,6 @@
 import type * as z from "../../http/zod.ts";
 import type { Quota } from "../../log/documents.ts";
+import { costMs } from "../../transport/pace.ts";
 import { configurationHash, LINKS_MAX, PREFIX_LINKS_MAX, SUBSCRIPTIONS_MAX } from "./configuration.ts";
 import type { WorkParts } from "./deliveries.ts";
 import { firstLinks, isMatched, type Look, linked, unlinked } from "./links.ts";
@@ -8,6 +9,7 @@ import type { ackOutput, claimOutput } from "./output.ts";
 import { notFound, Refusal } from "./refusal.ts";
 import { type Registry, type Step, untilWritten } from "./registry.ts";
 import { type Link, newWakeId, type Subscription } from "./state.ts";
+import { Store } from "./store.ts";
 import { assertToken, mintToken } from "./tokens.ts";
 import { currentStreams, subscriptionOf } from "./view.ts";
 import { isStopped } from "./wake-transitions.ts";
@@ -86,6 +88,7 @@ export class Operations {
     const { id, prefix, limits, configuration, streamRoot } = creation;
     const quotas = await this.#quotasOf(creation);
     this.#assertRoom(creation, quotas);
+    await this.#markGroups(prefix);
     const links = await this.#firstLinks(creation);
     this.#assertFits(creation, links);
     // Other creations may have taken the room meanwhile.
@@ -98,6 +101,13 @@ export class Operations {
     if (!(await this.#registry.add(subscription))) return null;
     this.#lookSoon(id);
     return subscription;
+  }
+
+  /** Makes all groups report their changes. That comes first, so no crash can leave a subscription that misses a group. */
+  #markGroups(tenant: string): Promise<void> {
+    const { backing, pace } = this.#parts;
+    if (backing.groups > 1) pace.charge(tenant, (backing.groups - 1) * costMs.request);
+    return Store.markGroups(backing);
   }
 
   async #quotasOf({ prefix, limits }: Creation): Promise<readonly Quota[]> {
@@ -158,7 +168,10 @@ export class Operations {
     let look = noLook;
     const after = await this.#change(id, async (subscription, now) => {
       look = subscription.wake?.lease ? noLook : await this.#lookAll(subscription, payer);
-      return claimed(subscription, worker, look, newWakeId(), now);
+      const next = claimed(subscription, worker, look, newWakeId(), now);
+      // The work may be in the gap.
+      if (next.wake === null && look.gap !== undefined) throw look.gap.problem;
+      return next;
     });
     const { generation, wake, configuration } = after;
     if (wake === null)
@@ -175,6 +188,9 @@ export class Operations {
       assertType(subscription, kind === "callback" ? "webhook" : "pull-wake");
       await assertToken(token, this.#parts.keys.secret(), subscription, ref);
       const look = acks.length === 0 && !isDone ? noLook : await this.#lookAll(subscription, payer);
+      const { gap } = look;
+      // An acknowledgement for a stream in the gap would be ignored, as for a deleted stream.
+      if (gap !== undefined && acks.some(({ stream }) => gap.paths.has(stream))) throw gap.problem;
       return acked(subscription, ref, request, look, { wakeId: newWakeId(), now, random });
     });
     const hasNext = wake !== null || (retry !== null && !isStopped(retry));

@@ -6,6 +6,7 @@ import type { Command, DocumentCommand } from "../../log/types.ts";
 import type { Document } from "../../log/view.ts";
 import { toIndex } from "../../raft/types.ts";
 import { outcomeUnknown } from "../../routing/attempts.ts";
+import type { Cluster } from "../../routing/cluster.ts";
 import type { Api, Visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import type { ResultOf } from "../../transport/answers.ts";
@@ -24,12 +25,28 @@ const pageMax = 16;
 /** How often a write is tried again if its answer was lost. */
 const againMax = 3;
 
-/** The subscriptions of one cluster, as replicated documents. */
+/** The marker of a later group: a document whose key is that of a subscription without an id. */
+const marker = { key: SUBSCRIPTION_PREFIX, value: Uint8Array.of(1), expectedVersion: 0 } as const;
+
+/** The subscriptions of one cluster, as replicated documents in its first group. */
 export class Store {
   readonly #backing: Backing;
+  readonly #group: number;
 
-  constructor(backing: Backing) {
+  constructor(backing: Backing, group = 0) {
     this.#backing = backing;
+    this.#group = group;
+  }
+
+  /**
+   * Stores a marker in each later group that has none. A leader reports changes only if its own group has a subscription or a
+   * marker (`Notifier`). Markers are never removed: a late removal could silence a group for a new subscription. Throws as `put`.
+   */
+  static async markGroups(backing: Backing): Promise<void> {
+    const stores = Array.from({ length: backing.groups - 1 }, (_, at) => new Store(backing, at + 1));
+    await Promise.all(
+      stores.map((store) => store.#put({ kind: "document", name: SUBSCRIPTIONS_LOG, ...marker })),
+    );
   }
 
   async get(id: string): Promise<Stored | null> {
@@ -55,7 +72,10 @@ export class Store {
   async put(id: string, subscription: Subscription | null, expectedVersion: number): Promise<number | null> {
     const value = subscription && encodeSubscription(subscription);
     const key = keyOf(id);
-    const command = { kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
+    return this.#put({ kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion });
+  }
+
+  async #put(command: DocumentCommand): Promise<number | null> {
     const outcome = await this.#write(command);
     return outcome === "unknown" ? this.#putAgain(command) : versionIn(outcome);
   }
@@ -81,13 +101,14 @@ export class Store {
 
   /** Sends a write. The log is created with its first document. */
   async #write(command: DocumentCommand): Promise<OutcomeOf<DocumentCommand> | "unknown"> {
+    const send = <C extends Command>(sent: C) => this.#backing.command(sent, undefined, this.#group);
     try {
-      const outcome = await this.#backing.command(command);
+      const outcome = await send(command);
       const reason = outcome.kind === "refused" ? outcome.refusal.reason : null;
-      if (reason === "log-not-found") await this.#backing.command(createCommand(SUBSCRIPTIONS_LOG));
+      if (reason === "log-not-found") await send(createCommand(SUBSCRIPTIONS_LOG));
       // `overtaken`: the log is new, or the document has just changed. The expected version decides.
       else if (reason !== "overtaken") return outcome;
-      return await this.#backing.command(command);
+      return await send(command);
     } catch (error) {
       if (error instanceof Problem && error.kind === "outcome-unknown") return "unknown";
       throw error;
@@ -108,7 +129,7 @@ export class Store {
 
   async #page(prefix: string, after: string | null, limit: number): Promise<readonly Document[]> {
     const query = { kind: "documents", name: SUBSCRIPTIONS_LOG, prefix, after, limit } as const;
-    const result = await this.#backing.query(query);
+    const result = await this.#backing.query(query, this.#group);
     return result.kind === "documents" ? result.documents : [];
   }
 }
@@ -130,29 +151,45 @@ function isEqual(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }
 
-/** One cluster, for its subscriptions. Both methods throw the problems of `Router`. */
+/** One cluster, for its subscriptions. Its groups are numbered from 0, in the order of their slots. */
 export interface Backing {
-  /** `carried` names the tenant whose share and limits apply to the command. */
-  command<C extends Command>(command: C, carried?: Carried): Promise<OutcomeOf<C>>;
-  /** A query sees every write that was acknowledged before. */
-  query<Q extends Query>(query: Q): Promise<ResultOf<Q>>;
+  /** How many groups there are. It may be read once a query was answered. */
+  readonly groups: number;
+  /**
+   * Sends a command to the group of its log; for a system log, to `group`. `carried` names the tenant whose share and limits apply
+   * to the command. Throws the problems of `Router`.
+   */
+  command<C extends Command>(command: C, carried?: Carried, group?: number): Promise<OutcomeOf<C>>;
+  /** Asks one group, by default the first. A query sees every write that was acknowledged before. Throws as `command`. */
+  query<Q extends Query>(query: Q, group?: number): Promise<ResultOf<Q>>;
 }
 
 /** The cluster with this name. `begin` makes a new `Call` for each request. */
 export function backingOf(api: Api, name: string, begin: () => Call): Backing {
-  const visit = async (): Promise<Visit> => {
+  let groups: readonly Cluster[] | null = null;
+  const visit = async (group: number): Promise<Visit> => {
     const call = begin();
-    return { api, call, cluster: await api.directory.resolve(call, name) };
+    const first = await api.directory.resolve(call, name);
+    const cluster = group === 0 ? first : groups?.[group];
+    if (cluster === undefined) throw new Error(`the cluster ${name} has no group number ${group}`);
+    return { api, call, cluster };
   };
   return {
-    async command<C extends Command>(command: C, carried?: Carried) {
-      const { call, cluster } = await visit();
-      return api.router.command({ ...call, ...(carried && { carried }) }, cluster, command);
+    get groups() {
+      // A guess would make the streams of the other groups look deleted.
+      if (groups === null) throw new Error(`the groups of the cluster ${name} are not known yet`);
+      return groups.length;
     },
-    async query<Q extends Query>(query: Q) {
-      const { call, cluster } = await visit();
+    async command<C extends Command>(command: C, carried?: Carried, group = 0) {
+      const { call, cluster } = await visit(group);
+      return api.groups.command({ ...call, ...(carried && { carried }) }, cluster, command);
+    },
+    async query<Q extends Query>(query: Q, group = 0) {
+      const { call, cluster } = await visit(group);
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-      return (await api.router.query(call, cluster, () => request)).result;
+      const { result } = await api.router.query(call, cluster, () => request);
+      groups ??= api.roster.groups(cluster);
+      return result;
     },
   };
 }

@@ -1,60 +1,122 @@
+import { Problem } from "../../http/problem.ts";
+import { SLOTS, slotOf } from "../../log/slot.ts";
 import { costMs, type Pace, resultCostMs } from "../../transport/pace.ts";
 import type { Names } from "../../transport/protocol.ts";
 import { literalPrefix } from "./configuration.ts";
+import type { GroupReader } from "./group-reader.ts";
 import type { ChangedLogs } from "./known.ts";
 import { type EndsByPath, hasRoomAgain, isMatched, isPending, type Look, type StreamEnds } from "./links.ts";
 import type { Registry } from "./registry.ts";
 import type { Subscription, SubscriptionConfiguration } from "./state.ts";
-import type { Backing } from "./store.ts";
 
 const namesMax = 1_000;
 const endsMax = 1_000;
 
+/** The problem of a group that did not answer, if there is one. */
+type Failed = Promise<Problem | undefined>;
+
+/** The matching streams of the groups that have answered. */
+interface Matches {
+  readonly paths: readonly string[];
+  readonly problem?: Problem | undefined;
+}
+
 /** Looks up the streams of one cluster for its subscriptions, and charges their tenants for it. */
 export class StreamLookup {
-  readonly #backing: Backing;
+  readonly #reader: GroupReader;
   readonly #pace: Pace;
   readonly #registry: Registry;
 
-  constructor(backing: Backing, pace: Pace, registry: Registry) {
-    this.#backing = backing;
+  constructor(reader: GroupReader, pace: Pace, registry: Registry) {
+    this.#reader = reader;
     this.#pace = pace;
     this.#registry = registry;
   }
 
   /**
    * The bounds of these streams. `tenant` pays for each stream, even a missing one. Reading them does not renew a time to live.
+   * Throws if a stream may be in a group that does not answer.
    */
   async ends(tenant: string, paths: readonly string[]): Promise<EndsByPath> {
-    this.#pace.charge(tenant, paths.length * costMs.row);
-    const ends = new Map<string, StreamEnds>();
-    for (let at = 0; at < paths.length; at += endsMax) {
-      const result = await this.#backing.query({ kind: "ends", names: paths.slice(at, at + endsMax) });
-      for (const stream of result.ends) ends.set(stream.name, stream);
-    }
+    const { ends, gap } = await this.#ends(tenant, paths);
+    if (gap !== undefined) throw gap.problem;
     return ends;
   }
 
-  /** All streams that the pattern matches. */
-  async matching(tenant: string, configuration: SubscriptionConfiguration): Promise<readonly string[]> {
-    if (configuration.pattern === null) return [];
-    const prefix = literalPrefix(configuration.pattern);
-    const matching: string[] = [];
-    for (let after: string | null = null; ; ) {
-      const result: Names = await this.#backing.query({ kind: "names", prefix, after, limit: namesMax });
-      this.#pace.charge(tenant, costMs.request + resultCostMs(result));
-      matching.push(...result.names.filter((name) => isMatched(configuration, name)));
-      if (result.names.length < namesMax) return matching;
-      after = result.names.at(-1) ?? null;
-    }
+  /** Asks the group of each name. A fork lives with its source, so then the other groups are asked for the missing names. */
+  async #ends(tenant: string, paths: readonly string[]): Promise<Pick<Look, "ends" | "gap">> {
+    const { groups } = this.#reader;
+    const ends = new Map<string, StreamEnds>();
+    const homes = paths.map((path) => (groups === 1 ? 0 : Math.floor((slotOf(path) * groups) / SLOTS)));
+    const askFor = (isAsked: (path: string, isHome: boolean) => boolean) =>
+      this.#inEachGroup((group) => {
+        const names = paths.filter((path, at) => isAsked(path, homes[at] === group));
+        return this.#addEnds(tenant, names, group, ends);
+      });
+    const atHome = await askFor((_, isHome) => isHome);
+    if (groups === 1) return { ends };
+    const elsewhere = await askFor((path, isHome) => !isHome && !ends.has(path));
+    const problem = atHome ?? elsewhere;
+    const missing = new Set(paths.filter((path) => !ends.has(path)));
+    return { ends, gap: problem && missing.size > 0 ? { paths: missing, problem } : undefined };
   }
 
-  /** Whether any of these streams has unacknowledged records for a subscription. */
+  async #addEnds(
+    tenant: string,
+    names: readonly string[],
+    group: number,
+    ends: Map<string, StreamEnds>,
+  ): Failed {
+    this.#pace.charge(tenant, names.length * costMs.row);
+    for (let at = 0; at < names.length; at += endsMax) {
+      // The cost of a step includes only the calls to the first group.
+      if (group > 0) this.#pace.charge(tenant, costMs.request);
+      const result = await this.#reader.ask({ kind: "ends", names: names.slice(at, at + endsMax) }, group);
+      if (result instanceof Problem) return result;
+      for (const stream of result.ends) ends.set(stream.name, stream);
+    }
+    return undefined;
+  }
+
+  /** All streams that the pattern matches. Throws if a group does not answer. */
+  async matching(tenant: string, configuration: SubscriptionConfiguration): Promise<readonly string[]> {
+    const { paths, problem } = await this.#matching(tenant, configuration);
+    if (problem !== undefined) throw problem;
+    return paths;
+  }
+
+  async #matching(tenant: string, configuration: SubscriptionConfiguration): Promise<Matches> {
+    if (configuration.pattern === null) return { paths: [] };
+    const prefix = literalPrefix(configuration.pattern);
+    const paths: string[] = [];
+    const problem = await this.#inEachGroup(async (group) => {
+      for (let after: string | null = null; ; ) {
+        const query = { kind: "names", prefix, limit: namesMax } as const;
+        const result: Names | Problem = await this.#reader.ask({ ...query, after }, group);
+        if (result instanceof Problem) return result;
+        this.#pace.charge(tenant, costMs.request + resultCostMs(result));
+        paths.push(...result.names.filter((name) => isMatched(configuration, name)));
+        if (result.names.length < namesMax) return undefined;
+        after = result.names.at(-1) ?? null;
+      }
+    });
+    return { paths: paths.sort(), problem };
+  }
+
+  async #inEachGroup(work: (group: number) => Failed): Failed {
+    const problems = await Promise.all(
+      Array.from({ length: this.#reader.groups }, (_, group) => work(group)),
+    );
+    return problems.find((problem) => problem !== undefined);
+  }
+
+  /** Whether any of these streams may have unacknowledged records for a subscription. */
   async havePending(
     { prefix, configuration, links }: Subscription,
     paths: ReadonlySet<string>,
   ): Promise<boolean> {
-    const ends = await this.ends(prefix, [...paths]);
+    const { ends, gap } = await this.#ends(prefix, [...paths]);
+    if (gap !== undefined) return true;
     const isNew = ({ fresh, tail }: StreamEnds, path: string) =>
       tail > fresh && isMatched(configuration, path);
     const byPath = new Map(links.map((link) => [link.path, link]));
@@ -66,20 +128,27 @@ export class StreamLookup {
 
   /**
    * Looks at the linked streams and at the unlinked streams in `news`. It looks at every match of the pattern if `news` is "all",
-   * or if streams were left out for lack of room and there is room again.
+   * or if streams were left out for lack of room and there is room again. A look with a gap is repeated later.
    */
   async look(subscription: Subscription, news: ChangedLogs, payer = subscription.prefix): Promise<Look> {
-    const look = await this.#look(subscription, news, payer);
-    return look.isWhole || !hasRoomAgain(subscription, look) ? look : this.#look(subscription, "all", payer);
+    const first = await this.#look(subscription, news, payer);
+    const isEnough = news === "all" || !hasRoomAgain(subscription, first);
+    const look = isEnough ? first : await this.#look(subscription, "all", payer);
+    if (look.gap !== undefined) this.#registry.lookAgain(subscription.id);
+    return look;
   }
 
   async #look(subscription: Subscription, news: ChangedLogs, payer: string): Promise<Look> {
     const { configuration, links } = subscription;
     const isLinked = new Set(links.map(({ path }) => path));
-    const isWhole = news === "all";
-    const matching = isWhole ? await this.matching(payer, configuration) : [...news];
-    const found = matching.filter((path) => !isLinked.has(path) && isMatched(configuration, path));
-    const ends = await this.ends(payer, [...isLinked, ...found]);
-    return { found, ends, isWhole, linksMax: this.#registry.linksMax(subscription) };
+    const { paths, problem }: Matches =
+      news === "all" ? await this.#matching(payer, configuration) : { paths: [...news] };
+    const found = paths.filter((path) => !isLinked.has(path) && isMatched(configuration, path));
+    const { ends, gap = problem && { paths: new Set(), problem } } = await this.#ends(payer, [
+      ...isLinked,
+      ...found,
+    ]);
+    const isWhole = news === "all" && gap === undefined;
+    return { found, ends, gap, isWhole, linksMax: this.#registry.linksMax(subscription) };
   }
 }

@@ -3,6 +3,7 @@ import { delivererPaths } from "../../transport/deliverer.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
 import { byTimer } from "../../transport/time.ts";
 import { Deliveries, isOfDeletedCluster, type WorkParts } from "./deliveries.ts";
+import { GroupReader } from "./group-reader.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
 import {
@@ -24,6 +25,9 @@ import { StreamLookup } from "./stream-lookup.ts";
  * make 1,000 calls to nodes. Deliveries that the previous alarm has begun count too.
  */
 const settledMax = 32;
+
+/** The most that the number of these subscriptions times the number of groups may be. A look may call each group five times. */
+const groupLooksMax = 128;
 
 /** How far a tenant may be beyond its share, ms. A tenant with a larger debt does not get its changed paths matched. */
 const debtMsMax = 100;
@@ -48,6 +52,7 @@ const againMs = 1_000;
  * moment without harm, because the state is replicated, and all due work follows from the state alone.
  */
 export class Subscriptions {
+  readonly #backing: Backing;
   readonly #around: RegistryParts;
   readonly #registry: Registry;
   readonly #checked: Checked;
@@ -74,13 +79,15 @@ export class Subscriptions {
     const parts = { share, now: () => around.now(), after: byTimer, seesAll: () => false };
     this.#pace = new Pace(parts);
     this.#operationPace = new Pace(parts);
+    this.#backing = backing;
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
     this.#registry = new Registry(new Store(backing), around, this.#pace, this.#checked);
     this.#changes = new Changes(this.#registry, around);
+    const reader = new GroupReader(backing);
     const partsOf = (pace: Pace): WorkParts => {
-      const streams = new StreamLookup(backing, pace, this.#registry);
+      const streams = new StreamLookup(reader, pace, this.#registry);
       return { backing, streams, keys: this.#keys, pace, around };
     };
     this.#operations = new Operations(this.#registry, partsOf(this.#operationPace));
@@ -216,8 +223,9 @@ export class Subscriptions {
     const now = this.#around.now();
     const due = this.#registry.all().filter((known) => (known.nextAt() ?? Number.POSITIVE_INFINITY) <= now);
     const taken = new Set<KnownSubscription>();
+    const takenMax = Math.min(settledMax, groupLooksMax / this.#backing.groups);
     for (const known of due.sort((a, b) => a.rank - b.rank)) {
-      if (taken.size === settledMax) break;
+      if (taken.size === takenMax) break;
       if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#pace.waitMs(known.tenant) > 0)
         continue;
       // A wake takes two steps: one writes the wake, and one writes the result of its delivery.

@@ -36,6 +36,8 @@ export function looked(subscription: Subscription, look: Look, wakeId: string, n
   if (stream !== null && isStopped(subscription.retry) && !hasUntold(current.links, look.ends))
     return subscription;
   if (stream !== null) return woken(current, stream, look.ends, wakeId, now);
+  // The work that has failed may be in the gap.
+  if (look.gap !== undefined) return subscription;
   const { lacksRoom } = current;
   const isSame = subscription.retry === null && lacksRoom === subscription.lacksRoom;
   return isSame ? subscription : { ...subscription, retry: null, lacksRoom };

@@ -4,7 +4,7 @@ import { appendCommand, createCommand } from "../../../src/log/state.ts";
 import { subscriptionInput } from "../../../src/streams/subscriptions/configuration.ts";
 import type { Operation, OperationReply } from "../../../src/streams/subscriptions/operation.ts";
 import type { Subscription } from "../../../src/streams/subscriptions/state.ts";
-import { Store } from "../../../src/streams/subscriptions/store.ts";
+import { type Backing, Store } from "../../../src/streams/subscriptions/store.ts";
 import { Subscriptions } from "../../../src/streams/subscriptions/subscriptions.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 
@@ -14,8 +14,8 @@ const patience = { timeout: 20_000, interval: 2 };
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() };
 
 /** The deliverer with its alarm, and a cluster behind it. The test controls the time. */
-export class Stage {
-  readonly backing = new MemoryBacking();
+export class Stage<B extends Backing = MemoryBacking> {
+  readonly backing: B;
   /** Later than the real present, by which the expiry of tokens is checked. */
   now = 4_000_000_000_000;
   /** The share of a tenant in the next life of the object. */
@@ -23,7 +23,12 @@ export class Stage {
   alarmAt: number | null = null;
   readonly notes = new Map<string, string>();
   readonly #lives: object[] = [];
-  subscriptions = this.#object();
+  subscriptions: Subscriptions;
+
+  constructor(backing?: B) {
+    this.backing = (backing ?? new MemoryBacking()) as B;
+    this.subscriptions = this.#object();
+  }
 
   /** The object loses its memory, even in the middle of its work; its alarm stays. */
   evict(): void {

@@ -1,0 +1,55 @@
+import { Problem } from "../../http/problem.ts";
+import type { ResultOf } from "../../transport/answers.ts";
+import type { Query } from "../../transport/protocol.ts";
+import type { Backing } from "./store.ts";
+
+/** Why a group is skipped, and whether a query has skipped it since the last probe began. */
+interface Silence {
+  readonly problem: Problem;
+  isNeeded: boolean;
+}
+
+/**
+ * Asks the groups of a cluster about their streams. A query waits for a group without a leader until its deadline, and holds up
+ * the alarm with all subscriptions. So after one such query the group is skipped, until it answers a probe.
+ */
+export class GroupReader {
+  readonly #backing: Backing;
+  readonly #silences = new Map<number, Silence>();
+
+  constructor(backing: Backing) {
+    this.#backing = backing;
+  }
+
+  /** See `Backing.groups`. */
+  get groups(): number {
+    return this.#backing.groups;
+  }
+
+  /** Returns the problem if a later group can't answer. Throws the problems of the first group: nothing works without it. */
+  async ask<Q extends Query>(query: Q, group: number): Promise<ResultOf<Q> | Problem> {
+    const silence = this.#silences.get(group);
+    if (silence !== undefined) {
+      silence.isNeeded = true;
+      return silence.problem;
+    }
+    try {
+      return await this.#backing.query(query, group);
+    } catch (error) {
+      if (group === 0 || !(error instanceof Problem) || error.kind === "cluster-deleted") throw error;
+      if (!this.#silences.has(group)) void this.#probe(group, { problem: error, isNeeded: true });
+      return error;
+    }
+  }
+
+  /** Asks a group until it answers, or until no query needs it. */
+  async #probe(group: number, silence: Silence): Promise<void> {
+    console.error("the streams of one group must wait:", silence.problem);
+    this.#silences.set(group, silence);
+    for (let hasAnswered = false; silence.isNeeded && !hasAnswered; ) {
+      silence.isNeeded = false;
+      hasAnswered = await this.#backing.query({ kind: "ends", names: [] }, group).then(Boolean, () => false);
+    }
+    this.#silences.delete(group);
+  }
+}
