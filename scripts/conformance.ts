@@ -9,7 +9,14 @@ import { withCluster } from "../src/local/cluster.ts";
 import { currentLeader, moveLeadership, Platform } from "../src/local/requests.ts";
 import { eitherVersion } from "../test/chaos/last-release.ts";
 import { deploy } from "../test/chaos/world/versions.ts";
-import { integerOption, parseCommandLine, runProgram, UsageError, urlOption } from "./options.ts";
+import {
+  groupsOption,
+  integerOption,
+  parseCommandLine,
+  runProgram,
+  UsageError,
+  urlOption,
+} from "./options.ts";
 
 const SUITE = "test/conformance/conformance.test.ts";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
@@ -23,6 +30,7 @@ Runs the public suite of the Durable Streams protocol against a new local cluste
 how many of its tests passed. Exits with 1 if one failed.
 
   --disturb     Moves leadership to another node every two seconds
+  --groups N    The cluster has N Raft groups (default 1). --disturb and --last reach only the first
   --last PLACES These run the last release, and the others the sources: 0 is the Worker, 1 to 3 are nodes, as in 0,2
   --url URL     Tests this server instead of a local cluster, with the token in CONFORMANCE_TOKEN if it needs one
   --help        Show this`;
@@ -31,16 +39,18 @@ await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
     options: {
       disturb: { type: "boolean", default: false },
+      groups: { type: "string", default: "1" },
       last: { type: "string", default: "" },
       url: { type: "string" },
     },
   });
   if (values.url !== undefined) {
-    if (values.disturb || values.last !== "")
-      throw new UsageError("--disturb and --last work only with the local cluster");
+    if (values.disturb || values.groups !== "1" || values.last !== "")
+      throw new UsageError("--disturb, --groups and --last work only with the local cluster");
     await runSuite(urlOption(values.url));
     return;
   }
+  const vars = { GROUPS: String(groupsOption(values.groups)) };
   const directory = await mkdtemp(join(tmpdir(), "timberline-conformance-"));
   try {
     const places = values.last
@@ -48,7 +58,7 @@ await runProgram(USAGE, async () => {
       .filter(Boolean)
       .map((place) => integerOption("last", place, 0, NODES));
     const worker = places.length === 0 ? {} : { entryPoint: eitherVersion() };
-    const options = { data: join(directory, "data"), nodes: NODES, port: 0, ...worker };
+    const options = { data: join(directory, "data"), nodes: NODES, port: 0, vars, ...worker };
     await withCluster(options, async ({ url }) => {
       await deploy(url, "last", places);
       await (values.disturb ? runDisturbed(url) : runSuite(url));

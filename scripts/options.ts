@@ -1,5 +1,6 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { describeError } from "../src/cli/failure.ts";
+import { groupCounts } from "../src/log/slot.ts";
 
 /** The command line was wrong; the message, which is for people, says why. */
 export class UsageError extends Error {
@@ -42,4 +43,11 @@ export async function runProgram(usage: string, main: () => Promise<void>): Prom
     console.error(wrongUsage ? `${error.message}\n\n${usage}` : describeError(error));
     process.exitCode = wrongUsage ? 2 : 1;
   }
+}
+
+/** The value of `--groups`. Throws `UsageError`. */
+export function groupsOption(text: string): number {
+  const groups = groupCounts.find((count) => String(count) === text);
+  if (groups !== undefined) return groups;
+  throw new UsageError(`--groups takes one of ${groupCounts.join(", ")}, not "${text}"`);
 }
