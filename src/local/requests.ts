@@ -65,11 +65,11 @@ export interface Leadership {
   readonly term: number;
 }
 
-/** Waits for a leader, and returns it. Throws if that takes too long. */
-export async function currentLeader(url: string, headers: Headers = {}): Promise<Leadership> {
+/** Waits for a leader, and returns it. `query` may choose a group. Throws if that takes too long. */
+export async function currentLeader(url: string, headers: Headers = {}, query = ""): Promise<Leadership> {
   const deadline = performance.now() + LEADER_PATIENCE_MS;
   while (performance.now() < deadline) {
-    const status = new URL("/v1/clusters/main", url);
+    const status = new URL(`/v1/clusters/main${query}`, url);
     const { leader, term } = await untilServed<{ leader: number | null; term: number }>(status, { headers });
     if (leader !== null) return { leader, term };
     await setTimeout(POLL_MS);

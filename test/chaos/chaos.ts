@@ -1,5 +1,11 @@
 import { quantile } from "../../scripts/bench/statistics.ts";
-import { integerOption, parseCommandLine, runProgram, UsageError } from "../../scripts/options.ts";
+import {
+  groupsOption,
+  integerOption,
+  parseCommandLine,
+  runProgram,
+  UsageError,
+} from "../../scripts/options.ts";
 import { Summary } from "../simulation/summary.ts";
 import { judgeFile } from "./history-file.ts";
 import { findMutants } from "./mutants/mutants.ts";
@@ -22,6 +28,7 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --seeds A-B    These seeds (default ${SEEDS})
   --minutes M    Seeds from the first one on, until so much time is over
   --batches N    What the writers of a seed append, together (default ${BATCHES})
+  --groups N     On N Raft groups (default 1), which all run the sources. Not with --recovery or --mutants
   --auth         With tokens: the cluster refuses requests without one
   --archive      With an archive for old records
   --recovery     As --archive, and in each seed one node gives up the others, which keep running and come back
@@ -40,6 +47,7 @@ await runProgram(USAGE, async () => {
       seeds: { type: "string", default: SEEDS },
       minutes: { type: "string" },
       batches: { type: "string", default: String(BATCHES) },
+      groups: { type: "string", default: "1" },
       first: { type: "boolean", default: false },
       judge: { type: "string" },
       auth: { type: "boolean", default: false },
@@ -56,6 +64,9 @@ await runProgram(USAGE, async () => {
     return;
   }
   const batches = integerOption("batches", values.batches, 1, 100_000);
+  const groups = groupsOption(values.groups);
+  if (groups > 1 && (values.recovery || values.mutants))
+    throw new UsageError("--recovery and --mutants work only with one group");
   if (values.mutants) {
     if (!(await findMutants(seedsOf(values), batches, values.only))) process.exitCode = 1;
     return;
@@ -66,6 +77,7 @@ await runProgram(USAGE, async () => {
     archives: values.archive || values.recovery,
     recovers: values.recovery,
     isClosed: values.auth,
+    groups,
   })) {
     recoveriesMs.push(...run.recoveriesMs);
     const finding = reportOf(run);

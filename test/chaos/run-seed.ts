@@ -8,7 +8,8 @@ import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
 import { unrepaired } from "./world/bits.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
-import { drawPlan, withArchive, withRecovery } from "./world/draw-plan.ts";
+import { drawPlan, withArchive, withGroups, withRecovery } from "./world/draw-plan.ts";
+import { groupIds, groupQuery } from "./world/groups.ts";
 import { deleteLogs } from "./world/logs.ts";
 import { readReplicas } from "./world/replicas.ts";
 import { PATIENCE_MS, Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
@@ -24,6 +25,8 @@ export interface Run {
   readonly recovers: boolean;
   /** Whether the cluster refused requests without a token. */
   readonly isClosed: boolean;
+  /** How many Raft groups the cluster had. */
+  readonly groups: number;
   /** The findings; empty: nothing was wrong. */
   readonly findings: readonly string[];
   /** Null: the seed did not come to its end. */
@@ -44,7 +47,8 @@ const seedMsMax = WORK_PATIENCE_MS + 2 * PATIENCE_MS;
 export async function runSeed(seed: number, batches: number, cluster: ChaosCluster): Promise<Run> {
   const drawn = drawPlan(seed, batches);
   const plan = cluster.recovers ? withRecovery(drawn, batches) : drawn;
-  const scene = new Scene(cluster.archives ? withArchive(plan) : plan, cluster);
+  const whole = cluster.archives ? withArchive(plan) : plan;
+  const scene = new Scene(cluster.groups > 1 ? withGroups(whole, cluster.groups) : whole, cluster);
   const { history, findings } = await outcomeInTime(scene);
   for (const finding of findings) scene.say(() => `FINDING ${finding}`);
   const recoveriesMs = recoveries(scene.struckMs, scene.reads);
@@ -54,6 +58,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
     archives: cluster.archives,
     recovers: cluster.recovers,
     isClosed: cluster.isClosed,
+    groups: cluster.groups,
     findings,
     history,
     lines: scene.trace.lines ?? [],
@@ -85,7 +90,10 @@ async function outcomeOf(scene: Scene): Promise<Outcome> {
     history = scene.historyWith(await play(scene));
     scene.marks.count(`deepest call ${(await scene.cluster.platform.usage()).depth}`);
     findings.push(...judge(history));
-    findings.push(...(await findingsAtRest(scene)));
+    for (const group of groupIds(scene.cluster.groups)) {
+      const where = scene.cluster.groups > 1 ? `group ${group}: ` : "";
+      findings.push(...(await findingsAtRest(scene, group)).map((finding) => where + finding));
+    }
     await deleteLogs(scene);
   } catch (error) {
     await scene.end().catch(() => undefined);
@@ -94,25 +102,25 @@ async function outcomeOf(scene: Scene): Promise<Outcome> {
   return { history, findings };
 }
 
-/** Once nothing is left to do, the cluster falls asleep, and all nodes have the same rows. */
-async function findingsAtRest(scene: Scene): Promise<readonly string[]> {
+/** Once nothing is left to do, a group falls asleep, and all its nodes have the same rows. */
+async function findingsAtRest(scene: Scene, group: string): Promise<readonly string[]> {
   const { cluster, plan } = scene;
   if (plan.faults.some(({ kind }) => kind === "flip bits"))
-    await until(() => isRepaired(cluster), PATIENCE_MS);
-  if (!(await until(async () => (await statusOf(cluster.url)).asleep, PATIENCE_MS)))
+    await until(() => isRepaired(cluster, group), PATIENCE_MS);
+  if (!(await until(async () => (await statusOf(cluster.url, groupQuery(group))).asleep, PATIENCE_MS)))
     return ["the cluster does not come to rest"];
-  const replicas = await replicasOf(cluster);
+  const replicas = await replicasOf(cluster, group);
   return [...unrepaired(replicas), ...judgeReplicas(replicas)];
 }
 
 /** The rows of the present members. */
-async function replicasOf({ url, directory }: ChaosCluster): Promise<readonly Replica[]> {
-  const { voters } = (await statusOf(url)).configuration;
-  return readReplicas(directory).filter(({ node }) => voters.includes(node));
+async function replicasOf({ url, directory }: ChaosCluster, group: string): Promise<readonly Replica[]> {
+  const { voters } = (await statusOf(url, groupQuery(group))).configuration;
+  return readReplicas(directory, group).filter(({ node }) => voters.includes(node));
 }
 
 /** Asks the cluster for something, because nodes check their rows only while they are awake. */
-async function isRepaired(cluster: ChaosCluster): Promise<boolean> {
+async function isRepaired(cluster: ChaosCluster, group: string): Promise<boolean> {
   await fetch(new URL("/v1/logs?limit=1", cluster.url));
-  return unrepaired(await replicasOf(cluster)).length === 0;
+  return unrepaired(await replicasOf(cluster, group)).length === 0;
 }

@@ -7,7 +7,7 @@ import type { Scene } from "../world/scene.ts";
 import { BEYOND, drawBatches } from "./batches.ts";
 import { recordOf } from "./record-of.ts";
 import { attemptOf } from "./refusals.ts";
-import { Wire } from "./wire.ts";
+import { sessionPath, Wire } from "./wire.ts";
 
 const retryMs = 20;
 
@@ -51,7 +51,7 @@ export class SessionWriter {
 
   /** Works until all is answered, something fails, or it is time to leave. */
   async #connect(url: string): Promise<void> {
-    const wire = new Wire(url, "/v1/sessions").closeOn(this.#scene.over);
+    const wire = new Wire(url, sessionPath(this.#plan.log.name)).closeOn(this.#scene.over);
     const underWay: Numbered[] = [];
     await this.#talk(wire, underWay);
     wire.close();

@@ -41,3 +41,6 @@ export class Wire extends Socket {
     this.#wake();
   }
 }
+
+/** The path of a session with the group of this log. */
+export const sessionPath = (log: string): string => `/v1/sessions?log=${encodeURIComponent(log)}`;

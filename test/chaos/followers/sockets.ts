@@ -1,5 +1,5 @@
 import type { Said } from "../../sockets/conversation.ts";
-import { Wire } from "../clients/wire.ts";
+import { sessionPath, Wire } from "../clients/wire.ts";
 import type { FollowerPlan } from "../world/plan.ts";
 import type { Connect, Notes } from "./form.ts";
 import { placeHeaders, recordsUrl, seenOf } from "./native-queries.ts";
@@ -28,7 +28,7 @@ function sessionOf(plan: FollowerPlan): Asking {
   const { log, credit } = plan;
   return {
     tail: sessionTail,
-    open: (url) => new Wire(url, "/v1/sessions", placeHeaders(plan)),
+    open: (url) => new Wire(url, sessionPath(log.name), placeHeaders(plan)),
     ask: (from) => ({ kind: "tail", tail: sessionTail, log: log.name, from, credit }),
   };
 }

@@ -22,6 +22,8 @@ export const bothWays = (one: number, other: number): readonly Way[] => [
 export interface Network {
   /** Nothing arrives on them. */
   readonly cuts: readonly Way[];
+  /** The id of the group whose links are cut; by default the first. */
+  readonly group?: string;
   /** Probability, for each call, that it is late, and that it is sent twice. A tenth as often it is lost. */
   readonly trouble: number;
   /** Calls to the archive fail, but half of them take effect. */

@@ -1,8 +1,12 @@
+import { groupIdOf, groupNameAt, SLOTS } from "../../../src/log/slot.ts";
 import { pathOf, paths } from "../../../src/transport/calls.ts";
 import type { Network, Troubles, Way } from "./network.ts";
 
 /** The numbers that nodes of `main` may have: each replacement takes one. */
 const members = Array.from({ length: 1_000 }, (_, at) => at + 1);
+
+/** The names that groups of `main` may have. */
+const groups = Array.from({ length: 16 }, (_, at) => groupNameAt("main", (at * SLOTS) / 16));
 
 const calm: Network = { cuts: [], trouble: 0 };
 /** A late call or answer waits up to this long, ms: longer than an election timeout of these clusters. */
@@ -28,12 +32,13 @@ export function reachedFrom(from: number, nodes: DurableObjectNamespace): Durabl
     const stub = nodes.get(id, options);
     const there = { from, to: nodeOf(id) };
     const back = { from: there.to, to: from };
+    const group = groupIdOf(id.name?.split("/")[0] ?? "");
     const fetch = async (url: string, init: RequestInit = {}): Promise<Response> => {
-      await pass(there, init.signal);
+      await pass(group, there, init.signal);
       // Only messages of Raft may arrive twice: a call that appends would append twice.
       if (pathOf({ url } as Request) === paths.messages && strikes("doubled")) void again(stub, url, init);
       const response = await stub.fetch(url, init);
-      await pass(back, init.signal);
+      await pass(group, back, init.signal);
       return response;
     };
     return { fetch } as unknown as DurableObjectStub;
@@ -63,14 +68,17 @@ export function reachedFromObject(
   id: DurableObjectId,
   nodes: DurableObjectNamespace,
 ): DurableObjectNamespace {
-  const self = members.find((node) => nodes.idFromName(`main/${node}`).equals(id));
+  const self = members.find((node) =>
+    groups.some((group) => nodes.idFromName(`${group}/${node}`).equals(id)),
+  );
   if (self === undefined) throw new Error("a node outside the cluster main");
   return reachedFrom(self, nodes);
 }
 
 /** Lets a call or an answer pass, perhaps late. Throws if it is lost, but only once its sender would notice. */
-async function pass({ from, to }: Way, signal: AbortSignal | null | undefined): Promise<void> {
-  const isCut = network.cuts.some((cut) => cut.from === from && cut.to === to);
+async function pass(group: string, { from, to }: Way, signal: AbortSignal | null | undefined): Promise<void> {
+  const isCut =
+    group === (network.group ?? "0") && network.cuts.some((cut) => cut.from === from && cut.to === to);
   if (isCut || strikes("lost", 0.1)) {
     if (isCut) troubles.lost += 1;
     await sleep(lostMs, signal);

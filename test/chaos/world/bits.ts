@@ -11,8 +11,8 @@ const rowsMax = 20;
  * Flips a bit in the data of some rows of a node, while no process uses its database. Configurations are left as they are: a node
  * that can't read its own does not start, and must be replaced.
  */
-export function flipBits(directory: string, victim: number, random: Random): void {
-  useDatabases(directory, { readOnly: false }, (database, node) => {
+export function flipBits(directory: string, group: string, victim: number, random: Random): void {
+  useDatabases(directory, group, { readOnly: false }, (database, node) => {
     if (node !== victim) return;
     const rows = database
       .prepare("SELECT idx, data FROM entries WHERE kind <> 'configuration' AND length(data) > 0")

@@ -25,17 +25,26 @@ export class ChaosCluster extends LocalCluster {
   readonly recovers: boolean;
   /** Whether it refuses requests without a token. */
   readonly isClosed: boolean;
+  /** How many Raft groups it has. */
+  readonly groups: number;
   #onLog: (message: string) => void = () => undefined;
 
   /** `entryPoint`: another Worker than the production one, with the same interface. */
-  constructor({ entryPoint = eitherVersion(), archives = false, recovers = false, isClosed = false } = {}) {
+  constructor({
+    entryPoint = eitherVersion(),
+    archives = false,
+    recovers = false,
+    isClosed = false,
+    groups = 1,
+  } = {}) {
     const closedVars = isClosed ? { JWT_SECRET: SECRET } : {};
-    const all = { ...vars, ...(archives && archiveVars), ...closedVars };
+    const all = { ...vars, ...(archives && archiveVars), ...closedVars, GROUPS: String(groups) };
     if (isClosed) useTokens();
     super({ entryPoint, vars: all, onLog: ({ message }) => this.#onLog(message) });
     this.archives = archives;
     this.recovers = recovers;
     this.isClosed = isClosed;
+    this.groups = groups;
   }
 
   set onLog(hear: (message: string) => void) {

@@ -1,5 +1,6 @@
 import { Random } from "../../simulation/world/random.ts";
 import type { Version } from "../worker/network.ts";
+import { groupIds, groupOfLog } from "./groups.ts";
 import type {
   ConsumerPlan,
   FaultKind,
@@ -106,6 +107,21 @@ export function withRecovery(plan: Plan, batches: number): Plan {
   const loss = drawFault(new Random(~plan.seed), "lose the majority", batches);
   const others = plan.faults.filter(({ kind }) => kind !== "flip bits");
   return { ...plan, faults: [...others, loss].toSorted((a, b) => a.at - b.at) };
+}
+
+/**
+ * The plan for a cluster with several groups. Each fault strikes one of them, most often a group with a log of the writers. All
+ * run the sources, so a change of version becomes a crash.
+ */
+export function withGroups(plan: Plan, count: number): Plan {
+  const random = new Random(plan.seed + count);
+  const busy = plan.logs.map(({ name }) => groupOfLog(name, count));
+  const faults = plan.faults.map((fault) => ({
+    ...fault,
+    kind: changesOfVersion.includes(fault.kind) ? "crash leader" : fault.kind,
+    group: random.pick(random.chance(0.6) ? busy : groupIds(count)),
+  }));
+  return { ...plan, faults, versions: plan.versions.map(() => "present") };
 }
 
 /** The streams that a plan's subscriptions cover, without wake streams. */

@@ -6,6 +6,7 @@ import { bothWays, type Network, type Troubles, WORKER } from "../worker/network
 import { ask } from "./ask.ts";
 import { flipBits } from "./bits.ts";
 import { fillStorage } from "./fill-storage.ts";
+import { groupName, groupQuery } from "./groups.ts";
 import { loseMajority } from "./lost-majority.ts";
 import type { FaultPlan } from "./plan.ts";
 import { PATIENCE_MS, type Scene } from "./scene.ts";
@@ -28,61 +29,59 @@ export async function runFaults(scene: Scene): Promise<void> {
     if (scene.over.aborted) return;
     scene.say(() => `*** ${fault.kind} (${fault.place}) after ${scene.settled} batches`);
     scene.marks.count(fault.kind);
+    if (fault.group !== undefined) scene.marks.count(`fault in group ${fault.group}`);
     scene.struckMs.push(scene.now());
     await strike(scene, fault);
   }
 }
 
-async function strike(scene: Scene, { kind, place }: FaultPlan): Promise<void> {
-  const { members } = await statusOf(scene.cluster.url);
+async function strike(scene: Scene, { kind, place, group = "0" }: FaultPlan): Promise<void> {
+  const { members } = await statusIn(scene, group);
+  const leader = async () => (await currentLeader(scene.cluster.url, {}, groupQuery(group))).leader;
+  const cut = (cuts: Network["cuts"]) => disturb(scene, { group, cuts, trouble: 0 });
   const nodes = members.map(({ id }) => id);
   const node = nodes[place % nodes.length] ?? 0;
   const others = nodes.filter((one) => one !== node);
   switch (kind) {
     case "crash leader":
-      return crash(scene, [(await currentLeader(scene.cluster.url)).leader]);
+      return crash(scene, group, [await leader()]);
     case "crash follower":
-      return crash(scene, [
-        (await currentLeader(scene.cluster.url)).leader === node ? (others[0] ?? 0) : node,
-      ]);
+      return crash(scene, group, [(await leader()) === node ? (others[0] ?? 0) : node]);
     case "crash two":
-      return crash(scene, others);
+      return crash(scene, group, others);
     case "crash all":
-      return crash(scene, nodes);
+      return crash(scene, group, nodes);
     case "crash deliverer":
       for (let life = 0; life < deliverersLost; life += 1)
         await ask(scene, "POST", `/chaos/abort?place=${WORKER}`);
       return;
     case "move leadership":
-      await ask(scene, "POST", "/v1/clusters/main/leader", { node });
+      await ask(scene, "POST", `/v1/clusters/main/leader${groupQuery(group)}`, { node });
       return;
     case "cut all lines":
       return scene.cutLines();
     case "sleep":
-      return whileAsleep(scene, async () => undefined);
+      return whileAsleep(scene, group, async () => undefined);
     case "crash asleep":
-      return whileAsleep(scene, () => crash(scene, nodes));
+      return whileAsleep(scene, group, () => crash(scene, group, nodes));
     case "kill process":
       await scene.cluster.kill();
       return scene.cluster.start();
     case "flip bits":
       await scene.cluster.kill();
       // Always those of one node, because the others must have good copies.
-      flipBits(scene.cluster.directory, nodes[0] ?? 0, scene.randomOf(`bits ${scene.settled}`));
+      flipBits(scene.cluster.directory, group, nodes[0] ?? 0, scene.randomOf(`bits ${scene.settled}`));
       return scene.cluster.start();
     case "replace a member":
-      return replace(scene, node);
+      return replace(scene, group, node);
     case "fill the storage":
       return fillStorage(scene);
     case "cut off a node":
-      return disturb(scene, {
-        cuts: [WORKER, ...others].flatMap((other) => bothWays(node, other)),
-        trouble: 0,
-      });
+      return cut([WORKER, ...others].flatMap((other) => bothWays(node, other)));
     case "cut off from peers":
-      return disturb(scene, { cuts: others.flatMap((other) => bothWays(node, other)), trouble: 0 });
+      return cut(others.flatMap((other) => bothWays(node, other)));
     case "cut one way":
-      return disturb(scene, { cuts: [{ from: node, to: others[0] ?? WORKER }], trouble: 0 });
+      return cut([{ from: node, to: others[0] ?? WORKER }]);
     case "rough network":
       return disturb(scene, { cuts: [], trouble: 0.1 });
     case "late alarms":
@@ -90,7 +89,7 @@ async function strike(scene: Scene, { kind, place }: FaultPlan): Promise<void> {
     case "retried calls":
       return impose(scene, { dropShare: 0.2 });
     case "two lives":
-      return move(scene, nodes);
+      return move(scene, group, nodes);
     case "shift the clock":
       return disturb(scene, { cuts: [], trouble: 0, aheadMs: shiftsMs[place % shiftsMs.length] ?? 0 });
     case "lose the archive":
@@ -108,26 +107,30 @@ async function strike(scene: Scene, { kind, place }: FaultPlan): Promise<void> {
   }
 }
 
-/** Lets the cluster fall asleep, but does not insist if something keeps it awake. */
-async function whileAsleep(scene: Scene, act: () => Promise<void>): Promise<void> {
+const statusIn = ({ cluster }: Scene, group: string) => statusOf(cluster.url, groupQuery(group));
+
+/** Lets a group fall asleep, but does not insist if something keeps it awake. */
+async function whileAsleep(scene: Scene, group: string, act: () => Promise<void>): Promise<void> {
   scene.isLull = true;
-  const isAsleep = async () => (await statusOf(scene.cluster.url)).asleep;
+  const isAsleep = async () => (await statusIn(scene, group)).asleep;
   if (await until(isAsleep, asleepMs)) scene.marks.count("cluster asleep");
   await act();
   scene.isLull = false;
 }
 
-async function crash(scene: Scene, those: readonly number[]): Promise<void> {
-  await Promise.all(those.map((node) => ask(scene, "POST", `/v1/local/nodes/${node}/abort`)));
+async function crash(scene: Scene, group: string, those: readonly number[]): Promise<void> {
+  await Promise.all(
+    those.map((node) => ask(scene, "POST", `/v1/local/nodes/${node}/abort${groupQuery(group)}`)),
+  );
 }
 
 /** Replaces a node by a new one in the same region, and waits until the change is complete. */
-async function replace(scene: Scene, node: number): Promise<void> {
-  const { configuration, members } = await statusOf(scene.cluster.url);
+async function replace(scene: Scene, group: string, node: number): Promise<void> {
+  const { configuration, members } = await statusIn(scene, group);
   const region = members.find(({ id }) => id === node)?.region;
   const change = { add: [{ region }], remove: [node], expected_index: configuration.index };
-  await ask(scene, "POST", "/v1/clusters/main/members", change);
-  const isComplete = async () => (await statusOf(scene.cluster.url)).configuration.state === "stable";
+  await ask(scene, "POST", `/v1/clusters/main/members${groupQuery(group)}`, change);
+  const isComplete = async () => (await statusIn(scene, group)).configuration.state === "stable";
   if (!(await until(isComplete, PATIENCE_MS))) throw new Error("a change of the members never ended");
 }
 
@@ -138,9 +141,9 @@ async function impose({ cluster }: Scene, conditions: Conditions): Promise<void>
 }
 
 /** The status is an event for each node, so the second lives begin now. */
-async function move({ cluster }: Scene, nodes: readonly number[]): Promise<void> {
-  for (const node of nodes) await cluster.platform.move(`main/${node}`);
-  await statusOf(cluster.url);
+async function move(scene: Scene, group: string, nodes: readonly number[]): Promise<void> {
+  for (const node of nodes) await scene.cluster.platform.move(`${groupName(group)}/${node}`);
+  await statusIn(scene, group);
 }
 
 /** Disturbs the calls of nodes and of the Worker, or their clock, for a while. */

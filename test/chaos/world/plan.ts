@@ -134,6 +134,8 @@ export interface FaultPlan {
   readonly kind: FaultKind;
   /** The place of the node among the members, if there is a choice; it counts on at the end. */
   readonly place: number;
+  /** The id of the group whose nodes it strikes; by default the first. */
+  readonly group?: string;
 }
 
 /** All that a seed decides. */

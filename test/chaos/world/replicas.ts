@@ -1,9 +1,9 @@
 import type { Replica, Row } from "../oracle/judge-replicas.ts";
 import { useDatabases } from "./databases.ts";
 
-/** The rows of all nodes' databases, read beside the running process. */
-export function readReplicas(directory: string): readonly Replica[] {
-  return useDatabases(directory, { readOnly: true }, (database, node) => {
+/** The rows of the databases of a group's nodes, read beside the running process. */
+export function readReplicas(directory: string, group = "0"): readonly Replica[] {
+  return useDatabases(directory, group, { readOnly: true }, (database, node) => {
     const mark = database.prepare("SELECT judged_index AS judged FROM node").get();
     const { judged } = mark as { readonly judged: number };
     const rows = database.prepare(
