@@ -1,5 +1,5 @@
 import { decide } from "../../src/log/decide.ts";
-import type { Outcome } from "../../src/log/outcome.ts";
+import { isRefused, type Outcome } from "../../src/log/outcome.ts";
 import type { Command } from "../../src/log/types.ts";
 import { isForeign } from "../../src/node/node.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
@@ -230,8 +230,15 @@ export class FakeNodes implements Nodes {
       kind: "outcome",
       outcome: this.#carryOut(address.cluster, command),
     });
-    if (request.kind === "commands") return { kind: "outcomes", answers: request.commands.map(decided) };
-    return decided(request.command);
+    if (request.kind === "command") return decided(request.command);
+    // As in a real leader, all steps of a restore after a refused one get its refusal.
+    let undone: OutcomeAnswer | null = null;
+    const answers = request.commands.map((command) => {
+      const answer = undone ?? decided(command);
+      if (command.kind === "restore" && isRefused(answer.outcome)) undone = answer;
+      return answer;
+    });
+    return { kind: "outcomes", answers };
   }
 
   /** By what its leader knows. */

@@ -14,13 +14,15 @@ import {
   TTL_SECONDS_MAX,
   WRITER_SEQ_LENGTH_MAX,
 } from "../../log/limits.ts";
-import { isRefused } from "../../log/outcome.ts";
 import { CodecError, unpack } from "../../log/packed.ts";
 import { BatchReader } from "../../log/records.ts";
 import { type RestoreCommand, toSeq } from "../../log/types.ts";
-import { binary, route } from "../../routing/api-route.ts";
-import { failureProblem } from "../../routing/attempts.ts";
-import { refusalProblem } from "../../routing/refusal.ts";
+import { binary, json, route } from "../../routing/api-route.ts";
+import { takeSteps } from "./restore-steps.ts";
+
+const partlyDone = z
+  .object({ done: z.int().describe("How many of the first steps are done. At least one is.") })
+  .openapi("RestoreProgress", { example: { done: 120 } });
 
 /** `POST …/clusters/{cluster}/restore`. */
 export const restoreLogs = route({
@@ -33,6 +35,7 @@ export const restoreLogs = route({
     "log-gone",
     "log-not-found",
     "source-not-found",
+    "source-gone",
     "name-taken",
     "sequence-mismatch",
     "producer-sequence-gap",
@@ -41,17 +44,17 @@ export const restoreLogs = route({
     "too-large",
   ],
   content: { required: true, content: { "application/vnd.timberline.restore": binary() } },
-  responses: { 204: { description: "All steps are done." } },
-  async handle({ c, api, visit }) {
+  responses: {
+    200: json(
+      "Only in a cluster with several groups: not all steps are done. Send the rest again.",
+      partlyDone,
+    ),
+    204: { description: "All steps are done." },
+  },
+  async handle({ c, visit }) {
     const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
-    const { call, cluster } = await visit();
-    if (commands.length === 0) return c.body(null, 204);
-    const { answers } = await api.router.toLeader(call, cluster, { kind: "commands", commands });
-    for (const [at, answer] of answers.entries()) {
-      if (answer.kind === "failure") throw failureProblem(answer.reason, cluster.name, answer.limit);
-      if (isRefused(answer.outcome)) throw refusalProblem(answer.outcome.refusal, commands[at]?.name ?? "");
-    }
-    return c.body(null, 204);
+    const done = await takeSteps(await visit(), commands);
+    return done === commands.length ? c.body(null, 204) : c.json({ done });
   },
 });
 

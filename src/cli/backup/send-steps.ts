@@ -16,9 +16,14 @@ const bytesMax = 524_288;
 /** How long to wait for room in a full cluster, and the pause between two attempts, ms. */
 const [fullMs, fullPauseMs] = [60_000, 500];
 
+/** The answer of a cluster with several groups that has done only the first steps of a request. */
+interface PartlyDone {
+  readonly done: number;
+}
+
 /** Sends the steps in their order, one request at a time, and shows the progress towards `total` records. */
 export async function sendSteps(
-  { main, target }: Client,
+  { main, target }: Pick<Client, "main" | "target">,
   steps: AsyncIterable<RestoreCommand>,
   progress: Progress,
   total: number,
@@ -26,9 +31,9 @@ export async function sendSteps(
   let done = 0;
   let isTold = false;
   /** Sends again while the cluster is full, because its archive may make room. Throws after the deadline. */
-  const send = async (call: Call, deadline: number): Promise<void> => {
+  const send = async (call: Call, deadline: number): Promise<PartlyDone | undefined> => {
     try {
-      await main.json(call);
+      return await main.json(call);
     } catch (error) {
       if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
       if (!isTold)
@@ -37,18 +42,21 @@ export async function sendSteps(
         );
       isTold = true;
       await pause(fullPauseMs);
-      await send(call, deadline);
+      return send(call, deadline);
     }
   };
   for await (const commands of requestsOf(steps)) {
-    const call = {
-      method: "POST",
-      path: `clusters/${encodeURIComponent(target.cluster)}/restore`,
-      headers: { "Content-Type": "application/vnd.timberline.restore" },
-      body: new Uint8Array(pack(commands)),
-      isRepeatable: true,
-    };
-    await send(call, performance.now() + fullMs);
+    for (let left = commands; left.length > 0; ) {
+      const call = {
+        method: "POST",
+        path: `clusters/${encodeURIComponent(target.cluster)}/restore`,
+        headers: { "Content-Type": "application/vnd.timberline.restore" },
+        body: new Uint8Array(pack(left)),
+        isRepeatable: true,
+      };
+      const partly = await send(call, performance.now() + fullMs);
+      left = left.slice(partly?.done ?? left.length);
+    }
     done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
     progress(Math.min(done, total), total);
   }
