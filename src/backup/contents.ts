@@ -12,10 +12,12 @@ import {
   toSeq,
 } from "../log/types.ts";
 import { isLate, type Moment } from "./moment.ts";
-import { BackupError, type End, type Head, type LogRow, logRowsOf, type Part } from "./parts.ts";
+import { BackupError, type Head, type LogRow, logRowsOf, type Part, type WholeGroup } from "./parts.ts";
 
 /** A log as it is found in a backup. */
 export interface FoundLog {
+  /** The name of its group. Ids count in each group alone. A fork is in the group of its source. */
+  readonly group: string;
   readonly id: LogId;
   readonly name: string;
   /** The newest state, even if it comes from after the moment. */
@@ -43,9 +45,10 @@ interface Span {
 
 /** The contents of a backup at a moment, without the records. */
 export interface Contents {
-  readonly head: Head;
-  readonly end: End;
-  /** The logs in the order of their creation, including deleted ones. */
+  readonly cluster: string;
+  /** The groups in the order of their slots, each with its last end. */
+  readonly groups: readonly WholeGroup[];
+  /** The logs, including deleted ones. The logs of each group are in the order of their creation. */
   readonly logs: readonly FoundLog[];
   /** The newest document of each subscription, by id. */
   readonly subscriptions: ReadonlyMap<string, Uint8Array>;
@@ -53,24 +56,36 @@ export interface Contents {
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
 }
 
-/** Reads a whole backup, and checks it. Throws `BackupError`. Needs memory for logs and consumers, not for records. */
+/** Names a life among those of all groups. */
+export const lifeKey = (group: string, id: LogId): string => `${group} ${id}`;
+
+/**
+ * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs and consumers, not for
+ * records.
+ */
 export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Promise<Contents> {
-  const lives = new Map<LogId, Life>();
+  const lives = new Map<string, Life>();
+  const groups = new Map<string, WholeGroup>();
   let head: Head | null = null;
-  let end: End | null = null;
   for await (const part of parts) {
     if (part.kind === "head") head = part;
-    if (part.kind === "end") end = part;
+    if (head === null) break;
+    if (part.kind === "end") groups.set(head.cluster, { head, end: part });
     for (const row of logRowsOf(part)) {
-      const life = lives.get(row.log) ?? new Life(row.log);
-      lives.set(row.log, life);
+      const key = lifeKey(head.cluster, row.log);
+      const life = lives.get(key) ?? new Life(head.cluster, row.log);
+      lives.set(key, life);
       const late = isLate(row.entry, row.index, until);
       if (part.kind === "archived") life.addArchived(row, late);
       else life.add(row, late);
     }
   }
-  if (head === null || end === null) throw new BackupError("cut", "It is empty.");
-  const newest = newestOf(lives.values());
+  const [cluster] = groups.keys();
+  if (cluster === undefined) throw new BackupError("cut", "It is empty.");
+  // The first group has the subscriptions, and the other groups have only copies of its limits.
+  const newest = newestOf(
+    [...lives.values()].filter(({ group, name }) => group === cluster || !isSystemLog(name)),
+  );
   const documents = [...(newest.get(SUBSCRIPTIONS_LOG)?.documents ?? [])];
   const subscriptions = new Map(
     documents
@@ -81,8 +96,11 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
   const logs = [...newest.values()].flatMap((life) => life.found(until) ?? []);
-  return { head, end, logs: logs.toSorted((a, b) => a.id - b.id), subscriptions, limits };
+  const inOrder = logs.toSorted((a, b) => a.id - b.id);
+  return { cluster, groups: [...groups.values()], logs: inOrder, subscriptions, limits };
 }
+
+const isSystemLog = (name: string | null): boolean => name !== null && systemLogs.includes(name);
 
 /**
  * The newest life of each name. The parts of a backup are read at different times, so the first parts may have rows of earlier
@@ -91,12 +109,13 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
 function newestOf(lives: Iterable<Life>): Map<string, Life> {
   const newest = new Map<string, Life>();
   for (const life of lives)
-    if (life.name !== null && life.id > (newest.get(life.name)?.id ?? 0)) newest.set(life.name, life);
+    if (life.name !== null && life.isNewerThan(newest.get(life.name))) newest.set(life.name, life);
   return newest;
 }
 
 /** Gathers the rows of one life. The rows come in order, except for archived rows. */
 class Life {
+  readonly group: string;
   readonly id: LogId;
   name: string | null = null;
   /** The documents that are not consumers, by key. */
@@ -112,8 +131,16 @@ class Life {
   #closedBy: ProducerTuple | null = null;
   readonly #archived: { from: number; until: number }[] = [];
 
-  constructor(id: LogId) {
+  constructor(group: string, id: LogId) {
+    this.group = group;
     this.id = id;
+  }
+
+  /** Compares two lives of a name. They are in different groups only if a forced recovery has lost the name's alias. */
+  isNewerThan(other: Life | undefined): boolean {
+    if (other === undefined) return true;
+    if (other.group === this.group) return this.id > other.id;
+    return (this.#state?.changedAt.life ?? 0) > (other.#state?.changedAt.life ?? 0);
   }
 
   add({ entry }: LogRow, late: boolean): void {
@@ -152,7 +179,8 @@ class Life {
 
   /** Adds a document, even a late one: a consumer's position can't be known as of an earlier moment. */
   #document({ key, value }: DocumentEntry): void {
-    if (!key.startsWith(CONSUMER_PREFIX) || this.name === TENANTS_LOG) {
+    // The prefix of a tenant, or the name of an alias, may look like the key of a consumer.
+    if (!key.startsWith(CONSUMER_PREFIX) || isSystemLog(this.name)) {
       if (value === null) this.documents.delete(key);
       // The value is copied, because it is a part of a large frame.
       else this.documents.set(key, value.slice());
@@ -165,14 +193,14 @@ class Life {
 
   /** The log as of the moment. Null: it is a log of the system, or did not exist yet. */
   found(until: Moment): FoundLog | null {
-    const { id, name } = this;
+    const { group, id, name } = this;
     const state = this.#state;
-    if (name === null || state === null || systemLogs.includes(name)) return null;
+    if (name === null || state === null || isSystemLog(name)) return null;
     if (isLate({ timestamp: state.createdAt }, id, until)) return null;
     const tail = toSeq(this.#end ?? this.#next);
     const facts = { deleted: this.#deleted, isCut: this.#next < Number.POSITIVE_INFINITY };
     const rest = { closedBy: this.#closedBy, consumers: this.#consumers, archived: this.#archived };
-    return { id, name, state, tail, timestamp: this.#timestamp, ...facts, ...rest };
+    return { group, id, name, state, tail, timestamp: this.#timestamp, ...facts, ...rest };
   }
 }
 
@@ -193,23 +221,31 @@ export interface Source extends Span {
   readonly isInherited: boolean;
 }
 
-/** What is restored, and from where. The key of `sources` is the life that has the records. */
+/** What is restored, and from where. The key of `sources` is the `lifeKey` of the life that has the records. */
 export interface Selection {
   readonly targets: readonly Target[];
-  readonly sources: ReadonlyMap<LogId, Source>;
+  readonly sources: ReadonlyMap<string, Source>;
 }
 
 const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: false };
 
 /** Selects all logs. A fork stays a fork if the backup has its source. */
 export function allLogs({ logs }: Contents): Selection {
-  const present = new Set(logs.map(({ id }) => id));
+  const present = new Set(logs.map(({ group, id }) => lifeKey(group, id)));
   const targets = logs.map((log) => {
     const { fork } = log.state;
-    const state = { ...log.state, fork: fork !== null && present.has(fork.source) ? fork : null };
+    const state = {
+      ...log.state,
+      fork: fork !== null && present.has(lifeKey(log.group, fork.source)) ? fork : null,
+    };
     return { log, name: log.name, state, archived: log.archived };
   });
-  return { targets, sources: new Map(targets.map((target) => [target.log.id, { target, ...everything }])) };
+  return {
+    targets,
+    sources: new Map(
+      targets.map((target) => [lifeKey(target.log.group, target.log.id), { target, ...everything }]),
+    ),
+  };
 }
 
 /** Selects one log under another name. A fork gets copies of its source's records. Null: there is no such log. */
@@ -219,14 +255,15 @@ export function oneLog({ logs }: Contents, from: string, name: string): Selectio
   const { fork, earliest, start } = log.state;
   const state = { ...log.state, fork: null, start: fork !== null && earliest < start ? earliest : start };
   const lineage = fork?.lineage ?? [];
-  const shared = lineage.flatMap((ancestor) => archivedIn(ancestor, logs));
+  const neighbours = logs.filter(({ group }) => group === log.group);
+  const shared = lineage.flatMap((ancestor) => archivedIn(ancestor, neighbours));
   const target = { log, name, state, archived: [...shared, ...log.archived] };
-  const sources = new Map<LogId, Source>();
+  const sources = new Map<string, Source>();
   for (const [at, { log: id, until }] of lineage.entries()) {
     const first = Math.max(state.start, lineage[at - 1]?.until ?? 0);
-    sources.set(id, { target, from: first, until, isInherited: true });
+    sources.set(lifeKey(log.group, id), { target, from: first, until, isInherited: true });
   }
-  return { targets: [target], sources: sources.set(log.id, { target, ...everything }) };
+  return { targets: [target], sources: sources.set(lifeKey(log.group, log.id), { target, ...everything }) };
 }
 
 /** The archived records that a fork shares with one of its ancestors. */

@@ -2,7 +2,16 @@ import type { Connection } from "../client/connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "../client/errors.ts";
 import { failureIn, unreachable } from "../client/failure.ts";
 import { backoffMs, pause } from "../client/pause.ts";
-import { BackupError, decodePart, type End, framesOf, type Head, isSameBackup, type Part } from "./parts.ts";
+import { groupIdAt } from "../log/slot.ts";
+import {
+  BackupError,
+  decodePart,
+  framesOf,
+  isSameBackup,
+  type Part,
+  type Position,
+  type WholeGroup,
+} from "./parts.ts";
 
 /** How long an answer may be silent before it counts as cut off, ms. */
 const silenceMs = 30_000;
@@ -11,17 +20,15 @@ const attemptsMax = 10;
 
 /** Where a backup is written. */
 export interface Destination {
-  /** The head that was written. Null: nothing is written yet. */
-  readonly head: Head | null;
-  /** All rows up to this index are written. */
-  readonly after: number;
+  /** How far the backup is written. The download moves it. */
+  readonly position: Position;
   /** Adds the next part. `payload` is the payload of its frame. */
-  append(payload: Uint8Array, part: Part): Promise<void>;
+  append(payload: Uint8Array): Promise<void>;
 }
 
 /** Follows the progress of a download. */
 interface DownloadWatch {
-  /** `done` of about `total` entries are downloaded. */
+  /** `done` of about `total` entries are downloaded. Groups that have not begun are not counted. */
   onProgress?(done: number, total: number): void;
   /** Called when the answer broke off, before the cluster is asked again. */
   onLost?(error: unknown): Promise<void>;
@@ -30,34 +37,47 @@ interface DownloadWatch {
 interface Received {
   readonly payload: Uint8Array;
   readonly part: Part;
-  /** About how many entries the cluster has. */
+  /** About how many entries the group has. */
   readonly total: number;
 }
 
 /**
- * Downloads a backup to its end, even if connections are lost. `connection` leads to `main`. Throws `BackupError` and the errors
- * of `destination`. Throws `TimberlineError` if the cluster refuses or can't be reached.
+ * Downloads a backup to its end, one group after the other, even if connections are lost. `connection` leads to `main`. Throws
+ * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be reached.
  */
 export async function download(
   connection: Connection,
   cluster: string,
   destination: Destination,
   watch: DownloadWatch = {},
-): Promise<End> {
+): Promise<readonly WholeGroup[]> {
+  while (!destination.position.isWhole) await downloadGroup(connection, cluster, destination, watch);
+  return destination.position.groups;
+}
+
+async function downloadGroup(
+  connection: Connection,
+  cluster: string,
+  destination: Destination,
+  watch: DownloadWatch,
+): Promise<void> {
+  const { position } = destination;
+  const before = position.groups.reduce((sum, { end }) => sum + end.index, 0);
   for (let attempt = 1; ; attempt += 1) {
-    const { after } = destination;
+    const { after } = position;
     let lost: unknown;
     const onLost = (error: unknown): void => {
       lost = error;
     };
-    const parts = received(connection, cluster, destination, attempt > 1, onLost);
+    const parts = received(connection, cluster, position, attempt > 1, onLost);
     for await (const { payload, part, total } of parts) {
-      await destination.append(payload, part);
-      if (part.kind === "end") return part;
-      watch.onProgress?.(destination.after, Math.max(total, destination.after));
+      await destination.append(payload);
+      position.pass(part);
+      if (part.kind === "end") return;
+      watch.onProgress?.(before + position.after, before + Math.max(total, position.after));
     }
     if (attempt === 1 && lost !== undefined) await watch.onLost?.(lost);
-    if (destination.after > after) attempt = 0;
+    if (position.after > after) attempt = 0;
     else if (attempt < attemptsMax) await pause(backoffMs(attempt));
     else if (lost instanceof TimberlineError) throw lost;
     else throw new BackupError("cut", "The backup makes no progress. Try again later.");
@@ -71,22 +91,25 @@ export async function download(
 async function* received(
   connection: Connection,
   cluster: string,
-  destination: Destination,
+  position: Position,
   isKnown: boolean,
   onLost: (error: unknown) => void,
 ): AsyncGenerator<Received, void, undefined> {
   try {
-    for await (const next of answered(connection, cluster, destination.after)) {
-      const { head } = destination;
-      if (next.part.kind !== "head" || head === null) yield next;
-      else if (!isSameBackup(next.part, head)) throw beganAsAnother();
+    for await (const next of answered(connection, cluster, position)) {
+      const { part } = next;
+      if (part.kind === "head" && position.head !== null && isSameBackup(part, position.head)) continue;
+      if (!position.isNext(part) || (part.kind === "head" && !position.continuesEarlier(part)))
+        throw beganAsAnother();
+      yield next;
     }
   } catch (error) {
     // The cluster was asked to continue beyond its end.
-    if (destination.after > 0 && isProblem(error, "invalid-request")) throw beganAsAnother();
+    const isBeyond = position.after > 0 && isProblem(error, "invalid-request");
+    if (isBeyond || isProblem(error, "group-not-found")) throw beganAsAnother();
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
-    const isWrongAddress = !isKnown && destination.head === null && !isTemporary(error);
+    const isWrongAddress = !isKnown && position.isEmpty && !isTemporary(error);
     if (isWrongAddress || isRefusal(error) || isFinal) throw error;
     onLost(error);
   }
@@ -105,12 +128,12 @@ const isTemporary = (error: unknown): boolean =>
 async function* answered(
   connection: Connection,
   cluster: string,
-  after: number,
+  { after, slot }: Position,
 ): AsyncGenerator<Received, void, undefined> {
   const lost = new AbortController();
   const listen = () => setTimeout(() => lost.abort(), silenceMs);
   const path = `clusters/${encodeURIComponent(cluster)}/backup`;
-  const call = { path, query: { after } };
+  const call = { path, query: { after, group: slot === 0 ? undefined : groupIdAt(slot) } };
   const request = connection.requestOf(call, await connection.token());
   let timer = listen();
   try {

@@ -1,7 +1,7 @@
 import crc32c from "crc-32/crc32c.js";
 import { decodeLogEntry } from "../log/entry-codec.ts";
 import { CodecError, pack, toList, toNatural, toRaftIndex, toText, unpack } from "../log/packed.ts";
-import { SLOTS } from "../log/slot.ts";
+import { clusterNameOf, groupNameAt, SLOTS, type Slots } from "../log/slot.ts";
 import type { LogEntry, LogId } from "../log/types.ts";
 import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
@@ -12,21 +12,22 @@ const backupVersion = 1;
 const mark = "timberline-backup";
 
 /**
- * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). This version writes and reads lists
- * of one. A group begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
- * range of slots. Each part is one frame.
+ * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). They come in the order of their
+ * slots. A group begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
+ * range of slots. Each part is one frame. Indexes, and so the ids of logs, count in each group alone.
  */
 export type Part = Head | Rows | Archived | End;
 
 export interface Head {
   readonly kind: "head";
+  /** The name of the group. The first group has the name of its cluster. */
   readonly cluster: string;
   /**
-   * When the cluster was first backed up, ms since the epoch. It tells clusters of one name apart. 0: the cluster was too full to
-   * store this time.
+   * When the cluster was first backed up, ms since the epoch. It tells clusters of one name apart, and is the same in all groups.
+   * 0: the cluster was too full to store this time.
    */
   readonly since: number;
-  /** The term of the cluster's last forced recovery; 0: there was none. A recovery can lose rows that are already backed up. */
+  /** The term of the group's last forced recovery; 0: there was none. A recovery can lose rows that are already backed up. */
   readonly recoveryTerm: number;
 }
 
@@ -48,11 +49,18 @@ interface Archived {
   readonly entries: readonly Entry[];
 }
 
-/** The end of a backup. Its rows are the cluster as of `index`. `at` is the time of that state, ms since the epoch. */
+/** The end of a group. Its rows are the group as of `index`. `at` is the time of that state, ms since the epoch. */
 export interface End {
   readonly kind: "end";
   readonly index: Index;
   readonly at: number;
+  readonly slots: Slots;
+}
+
+/** The two ends of a group that a backup has in full. */
+export interface WholeGroup {
+  readonly head: Head;
+  readonly end: End;
 }
 
 /**
@@ -86,37 +94,97 @@ function fieldsOf(part: Part): readonly unknown[] {
     case "archived":
       return ["archived", part.entries.map(fromEntry)];
     case "end":
-      return ["end", part.index, part.at, 0, SLOTS];
+      return ["end", part.index, part.at, part.slots.from, part.slots.until];
   }
 }
 
-/**
- * The parts of a whole backup. A backup that continues another has only the rows `after` that index; null allows any start.
- * Throws `BackupError` at the first fault.
- */
+/** How far a backup is written or read. */
+export class Position {
+  /** The groups that have ended. */
+  readonly groups: WholeGroup[] = [];
+  /** The head of the present group. Null: that head comes next. */
+  head: Head | null = null;
+  /** Where the rows of the present group end. Null: it has none yet. */
+  upTo: Index | null = null;
+  readonly #earlier: readonly WholeGroup[] | null;
+
+  /** `earlier` has the groups of the backup that this one continues. Null: it may continue any backup. */
+  constructor(earlier: readonly WholeGroup[] | null = []) {
+    this.#earlier = earlier;
+  }
+
+  /** The first slot of the present group. */
+  get slot(): number {
+    return this.groups.at(-1)?.end.slots.until ?? 0;
+  }
+
+  /** This backup, or the earlier one, has all rows of the present group up to this index. */
+  get after(): Index {
+    return this.upTo ?? this.#earlier?.[this.groups.length]?.end.index ?? toIndex(0);
+  }
+
+  get isEmpty(): boolean {
+    return this.head === null && this.groups.length === 0;
+  }
+
+  get isWhole(): boolean {
+    return this.slot === SLOTS;
+  }
+
+  /** Whether a part can come next. */
+  isNext(part: Part): boolean {
+    if (this.head === null) return part.kind === "head" && !this.isWhole && this.#isNextGroup(part);
+    if (part.kind === "head" || part.kind === "archived") return part.kind === "archived";
+    if (part.kind === "end" && part.slots.from !== this.slot) return false;
+    const mayBeginAnywhere = this.#earlier === null && this.upTo === null;
+    return mayBeginAnywhere || this.after === (part.kind === "rows" ? part.after : part.index);
+  }
+
+  #isNextGroup(head: Head): boolean {
+    const { cluster, since } = this.groups[0]?.head ?? head;
+    return head.cluster === groupNameAt(clusterNameOf(cluster), this.slot) && head.since === since;
+  }
+
+  /** Whether the earlier backup, if there is one, has the same head for the present group. */
+  continuesEarlier(head: Head): boolean {
+    if (this.#earlier === null || this.#earlier.length === 0) return true;
+    const earlier = this.#earlier[this.groups.length];
+    return earlier !== undefined && isSameBackup(head, earlier.head);
+  }
+
+  /** Goes past the next part. */
+  pass(part: Part): void {
+    if (part.kind === "head") this.head = part;
+    if (part.kind === "rows") this.upTo = part.upTo;
+    if (part.kind !== "end" || this.head === null) return;
+    this.groups.push({ head: this.head, end: part });
+    this.head = null;
+    this.upTo = null;
+  }
+}
+
+/** The parts of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the first fault. */
 export async function* partsOf(
   chunks: AsyncIterable<Uint8Array>,
-  after: Index | null = toIndex(0),
+  position = new Position(),
 ): AsyncGenerator<Part> {
-  let reached = after;
-  let last: Part["kind"] | null = null;
-  let hasRows = false;
   for await (const payload of framesOf(chunks)) {
-    const part = decodePart(payload, last === null);
-    if (last === "end" || !isNext(part, reached)) throw hasRows ? disordered() : misplaced(part, after);
+    const part = decodePart(payload, position.isEmpty);
+    if (!position.isNext(part)) throw misplaced(part, position);
+    position.pass(part);
     yield part;
-    if (part.kind === "rows") reached = part.upTo;
-    hasRows ||= part.kind === "rows";
-    last = part.kind;
   }
-  if (last !== "end") throw new BackupError("cut", "Its end is missing.");
+  if (!position.isWhole) throw new BackupError("cut", "Its end is missing.");
 }
 
-const disordered = (): BackupError => new BackupError("damaged", "Its parts are not in their order.");
-
-/** The error if the first rows of a backup, or its end, don't follow the index `after`. */
-function misplaced(first: Part, after: Index | null): BackupError {
-  const from = first.kind === "rows" ? ` that ends at the index ${first.after}` : "";
+/** The error for a part that can't come next. */
+function misplaced(part: Part, { head, upTo, after, slot, isWhole }: Position): BackupError {
+  if (part.kind === "head" && head === null && !isWhole)
+    return new BackupError("damaged", "It lacks a group, or has one of another cluster.");
+  const isStart = part.kind === "rows" || (part.kind === "end" && part.slots.from === slot);
+  if (head === null || upTo !== null || !isStart)
+    return new BackupError("damaged", "Its parts are not in their order.");
+  const from = part.kind === "rows" ? ` that ends at the index ${part.after}` : "";
   return new BackupError(
     "other",
     after === 0
@@ -125,17 +193,11 @@ function misplaced(first: Part, after: Index | null): BackupError {
   );
 }
 
-/** Whether a part can come after the rows up to `reached`; null: any part can. */
-function isNext(part: Part, reached: Index | null): boolean {
-  if (reached === null || part.kind === "head" || part.kind === "archived") return true;
-  return reached === (part.kind === "rows" ? part.after : part.index);
-}
-
-/** Decodes a part. Only the first part is a head. Throws `BackupError`. */
+/** Decodes a part. The first part must be a head. Throws `BackupError`. */
 export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   try {
     const [kind, ...fields] = unpack(payload);
-    if (isFirst !== (kind === mark)) throw new CodecError("a head is missing, or is not the first part");
+    if (isFirst && kind !== mark) throw new CodecError("the head is missing");
     switch (kind) {
       case mark:
         return toHead(fields);
@@ -180,12 +242,9 @@ function toIntact(row: unknown): Entry {
 }
 
 function toEnd([index, at, fromSlot, untilSlot]: readonly unknown[]): End {
-  if (toNatural(fromSlot) !== 0 || toNatural(untilSlot) !== SLOTS)
-    throw new BackupError(
-      "newer",
-      "It has several Raft groups: use the version of Timberline that wrote it.",
-    );
-  return { kind: "end", index: toRaftIndex(index), at: toNatural(at) };
+  const slots = { from: toNatural(fromSlot), until: toNatural(untilSlot) };
+  if (slots.from >= slots.until || slots.until > SLOTS) throw new CodecError("the slots are not a range");
+  return { kind: "end", index: toRaftIndex(index), at: toNatural(at), slots };
 }
 
 /** A row that belongs to a log. */

@@ -5,14 +5,13 @@ import { isIncomplete, isRule, plainSettings } from "../log/state.ts";
 import {
   type Batch,
   type LogEntry,
-  type LogId,
   type ProducerTuple,
   type RestoreCommand,
   type RestoreStep,
   type Seq,
   toSeq,
 } from "../log/types.ts";
-import type { Selection, Source, Target } from "./contents.ts";
+import { lifeKey, type Selection, type Source, type Target } from "./contents.ts";
 import { isLate, type Moment } from "./moment.ts";
 import { BackupError, type LogRow, logRowsOf, type Part } from "./parts.ts";
 
@@ -41,7 +40,11 @@ export async function* stepsOf(
   do {
     const { taken } = replay;
     replay.leftOut.clear();
-    for await (const part of read()) for (const row of logRowsOf(part)) yield* replay.row(row);
+    let group = "";
+    for await (const part of read()) {
+      if (part.kind === "head") group = part.cluster;
+      for (const row of logRowsOf(part)) yield* replay.row(group, row);
+    }
     if (replay.leftOut.size > 0 && replay.taken === taken)
       throw new BackupError("damaged", "It lacks records.");
   } while (replay.leftOut.size > 0);
@@ -53,25 +56,25 @@ class Replay {
   readonly #sources: Selection["sources"];
   readonly #options: ReplayOptions;
   /** The logs that have begun, with their ends. */
-  readonly #tails = new Map<LogId, Seq>();
+  readonly #tails = new Map<Target, Seq>();
   /** How many batches were added to their logs. */
   taken = 0;
   /** For each log: the start of the first row that was left out in this pass over the backup. */
-  readonly leftOut = new Map<LogId, Seq>();
+  readonly leftOut = new Map<Target, Seq>();
 
   constructor({ sources }: Selection, options: ReplayOptions) {
     this.#sources = sources;
     this.#options = options;
   }
 
-  *row({ index, log, entry }: LogRow): Generator<RestoreCommand> {
-    const source = this.#sources.get(log);
+  *row(group: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
+    const source = this.#sources.get(lifeKey(group, log));
     if (source === undefined || isLate(entry, index, this.#options.until)) return;
     const batch = batchFrom(source, entry);
     if (batch === null) return;
     const { start, count, records } = batch;
     const { target } = source;
-    const { id, timestamp: now } = target.log;
+    const { timestamp: now } = target.log;
     const end = toSeq(start + count);
     const inArchive = isArchived(target, start, end);
     // At the backup's moment, the nodes had forgotten the producer of such an old batch. The producer may have begun again.
@@ -81,33 +84,33 @@ class Replay {
     // A batch without records matters only for its producer. The archive may have the same batch with its records.
     if (end <= this.#tailOf(target) || (records.length === 0 && (producer === null || inArchive))) return;
     if (!this.#mayReach(target, start)) {
-      this.leftOut.set(id, toSeq(Math.min(start, this.leftOut.get(id) ?? start)));
+      this.leftOut.set(target, toSeq(Math.min(start, this.leftOut.get(target) ?? start)));
       return;
     }
     yield* this.#begin(target, entry.timestamp);
     yield* this.#skip(target, start);
-    this.#tails.set(id, end);
+    this.#tails.set(target, end);
     this.taken += 1;
     if (end <= (this.#options.tails.get(target.name) ?? 0)) return;
     yield this.#step(target, { kind: "batch", start, count, records, producer, timestamp: entry.timestamp });
   }
 
-  #tailOf({ log, state }: Target): Seq {
-    return this.#tails.get(log.id) ?? state.start;
+  #tailOf(target: Target): Seq {
+    return this.#tails.get(target) ?? target.state.start;
   }
 
   /** Whether all records of a log before `to` have come. Then its next records can follow, or a fork can begin. */
   #mayReach(target: Target, to: Seq): boolean {
-    const { log, state } = target;
+    const { state } = target;
     const tail = this.#tailOf(target);
-    const isGap = to <= (this.leftOut.get(log.id) ?? to) && !isArchived(target, tail, to);
-    const source = this.#tails.has(log.id) ? undefined : this.#sourceOf(target);
+    const isGap = to <= (this.leftOut.get(target) ?? to) && !isArchived(target, tail, to);
+    const source = this.#tails.has(target) ? undefined : this.#sourceOf(target);
     return (to <= tail || isGap) && (source === undefined || this.#mayReach(source, state.start));
   }
 
   /** The log that a fork shares records with; undefined: none, or the records are copied. */
-  #sourceOf({ state }: Target): Target | undefined {
-    return state.fork === null ? undefined : this.#sources.get(state.fork.source)?.target;
+  #sourceOf({ log, state }: Target): Target | undefined {
+    return state.fork === null ? undefined : this.#sources.get(lifeKey(log.group, state.fork.source))?.target;
   }
 
   /** Goes to the end of a log, whose last records may be trimmed. */
@@ -138,8 +141,7 @@ class Replay {
 
   /** Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than the fork. */
   *#begin(target: Target, firstAt: number): Generator<RestoreCommand> {
-    const { id } = target.log;
-    if (this.#tails.has(id)) return;
+    if (this.#tails.has(target)) return;
     const { start, beyond, contentType, fork, archive } = target.state;
     const createdAt = Math.min(target.state.createdAt, firstAt);
     const source = this.#sourceOf(target);
@@ -148,7 +150,7 @@ class Replay {
       yield* this.#begin(source, source.state.createdAt);
       yield* this.#skip(source, start);
     }
-    this.#tails.set(id, start);
+    this.#tails.set(target, start);
     const { sourceName = "", anchor = start, subOffset = 0 } = fork ?? {};
     const forked = fork === null ? null : { sourceName, anchor, subOffset };
     const settings = { contentType, ...(isRule(archive) && { archive }) };
@@ -156,8 +158,8 @@ class Replay {
   }
 
   *#skip(target: Target, to: Seq): Generator<RestoreCommand> {
-    if (to <= (this.#tails.get(target.log.id) ?? 0)) return;
-    this.#tails.set(target.log.id, to);
+    if (to <= (this.#tails.get(target) ?? 0)) return;
+    this.#tails.set(target, to);
     yield this.#step(target, { kind: "skip", to });
   }
 

@@ -1,5 +1,5 @@
 import { download } from "../backup/download.ts";
-import { frame, type Head, type Part, Pieces } from "../backup/parts.ts";
+import { frame, Pieces, Position } from "../backup/parts.ts";
 import { Connection } from "../client/connection.ts";
 import { Timberline } from "../client/timberline.ts";
 import type { Env } from "../http/env.ts";
@@ -50,12 +50,9 @@ async function backUp(connection: Connection, cluster: string, bucket: R2Bucket,
     if (piece !== null && size > 0) uploaded.push(await upload.uploadPart(uploaded.length + 1, piece));
   };
   const destination = {
-    head: null as Head | null,
-    after: 0,
-    async append(payload: Uint8Array, part: Part): Promise<void> {
+    position: new Position(),
+    async append(payload: Uint8Array): Promise<void> {
       waiting.push(frame(payload));
-      if (part.kind === "head") this.head = part;
-      if (part.kind === "rows") this.after = part.upTo;
       while (waiting.length >= pieceBytes) await send(pieceBytes);
     },
   };

@@ -3,10 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { download } from "../../src/backup/download.ts";
-import { type End, encodePart, frame, type Head, type Part } from "../../src/backup/parts.ts";
+import { type End, encodePart, type Head, type Part } from "../../src/backup/parts.ts";
 import { BackupFile } from "../../src/cli/backup/back-up.ts";
 import { Connection } from "../../src/client/connection.ts";
-import { pack } from "../../src/log/packed.ts";
 import { toIndex } from "../../src/raft/types.ts";
 
 let directory: string;
@@ -22,7 +21,7 @@ const head = (recoveryTerm = 0, since = 1): Head => ({ kind: "head", cluster: "m
 const rows = (after: number, upTo: number): Part => {
   return { kind: "rows", after: toIndex(after), upTo: toIndex(upTo), entries: [] };
 };
-const end: End = { kind: "end", index: toIndex(2), at: 5 };
+const end: End = { kind: "end", index: toIndex(2), at: 5, slots: { from: 0, until: 0x1_0000 } };
 
 /** A cluster that gives these answers, one after the other. `asked` gets where each was to begin. */
 function clusterOf(answers: readonly (readonly Part[] | Response)[], asked: string[]): Connection {
@@ -45,7 +44,7 @@ const unreadable = (): Response => {
 
 /** Opens the backup's file until the end of the test. */
 async function open(): Promise<BackupFile> {
-  const file = await BackupFile.open(join(directory, "file"), null);
+  const file = await BackupFile.open(join(directory, "file"), []);
   onTestFinished(() => file.close());
   return file;
 }
@@ -67,7 +66,7 @@ test("a backup of several answers goes on after the last part, also in another r
     ],
     asked,
   );
-  expect(await download(cluster, "main", await open())).toEqual(end);
+  expect(await download(cluster, "main", await open())).toMatchObject([{ end }]);
   expect(asked).toEqual(["0", "1", "1", "2"]);
 });
 
@@ -96,7 +95,7 @@ test("archived records without the rows after them come again", async () => {
   const whole = [head(), rows(0, 1)].map(encodePart);
   writeFileSync(join(directory, "file"), Buffer.concat([...whole, encodePart(archived)]));
   const file = await open();
-  expect(file.after).toBe(1);
+  expect(file.position.after).toBe(1);
   expect(readFileSync(join(directory, "file"))).toEqual(Buffer.concat(whole));
 });
 
@@ -112,7 +111,7 @@ test("a file that is no backup is left alone", async () => {
 test("a file that can't continue the earlier backup is closed again", async () => {
   const path = join(directory, "file");
   writeFileSync(path, encodePart(head(1)));
-  await expect(BackupFile.open(path, { head: head(), end })).rejects.toThrow("of another cluster");
+  await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("of another cluster");
   await expect.poll(() => isOpen(path), { timeout: 5_000 }).toBe(false);
 });
 
@@ -130,12 +129,18 @@ test("a refusal is told at once", async () => {
   await expect(download(cluster, "main", await open())).rejects.toThrow("forbidden: No.");
 });
 
-test("a backup of several groups is refused, and not asked for again", async () => {
-  const asked: string[] = [];
-  const half = new Response(new Blob([encodePart(head()), frame(pack(["end", 0, 5, 0, 0x8000]))]));
-  const file = await open();
-  await expect(download(clusterOf([half], asked), "main", file)).rejects.toThrow("several Raft groups");
-  expect(asked).toEqual(["0"]);
+test("a backup does not go on with a group of another cluster", async () => {
+  const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
+  const missing = Response.json(
+    { type: "/problems/group-not-found", status: 404, detail: "" },
+    { status: 404 },
+  );
+  for (const second of [[{ ...head(0, 2), cluster: "main~8" }], [head()], missing]) {
+    rmSync(join(directory, "file"), { force: true });
+    await expect(download(clusterOf([half, second], []), "main", await open())).rejects.toThrow(
+      "another backup",
+    );
+  }
 });
 
 test("a first backup goes on if its connection breaks", async () => {
@@ -148,12 +153,12 @@ test("a first backup goes on if its connection breaks", async () => {
     },
   });
   const cluster = clusterOf([new Response(cut), [head(), rows(1, 2), end]], []);
-  expect(await download(cluster, "main", await open())).toEqual(end);
+  expect(await download(cluster, "main", await open())).toMatchObject([{ end }]);
 });
 
 test("a cluster that can't answer now is asked again, also at the beginning", async () => {
   const cluster = clusterOf([unreadable(), [head(), rows(0, 2), end]], []);
-  expect(await download(cluster, "main", await open())).toEqual(end);
+  expect(await download(cluster, "main", await open())).toMatchObject([{ end }]);
 });
 
 test("a backup that is given up says why it does not go on", async () => {

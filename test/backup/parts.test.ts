@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { encodePart, frame, type Part, partsOf } from "../../src/backup/parts.ts";
+import { encodePart, frame, type Part, Position, partsOf } from "../../src/backup/parts.ts";
 import { pack } from "../../src/log/packed.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -66,22 +66,42 @@ it.each([
 it("one that goes on from another is read after that one alone", async () => {
   const bytes = Buffer.concat([head, second, end]);
   expect((await read(bytes))[1]).toBe("other");
+  expect(await all(partsOf(inPieces([bytes]), new Position(null)))).toHaveLength(3);
   const [, rows] = await all(partsOf(inPieces(parts)));
-  const reached = rows?.kind === "rows" ? rows.upTo : null;
-  expect(await all(partsOf(inPieces([bytes]), reached))).toHaveLength(3);
+  const earlier = new Position();
+  const index = rows?.kind === "rows" ? rows.upTo : 0;
+  await all(partsOf(inPieces([head, first, endOf(0, 0x1_0000, index)]), earlier));
+  expect(await all(partsOf(inPieces([bytes]), new Position(earlier.groups)))).toHaveLength(3);
 });
 
-it("the end of a group has its moment and its slots, and a backup of several groups is refused", async () => {
-  const endOf = (fromSlot: number, untilSlot: number) => frame(pack(["end", 0, 5, fromSlot, untilSlot]));
-  expect(encodePart({ kind: "end", index: toIndex(0), at: 5 })).toEqual(endOf(0, 0x1_0000));
+const headOf = (cluster: string, since = 1) => frame(pack(["timberline-backup", 1, cluster, since, 0]));
+const endOf = (from: number, until: number, index = 0) => frame(pack(["end", index, 5, from, until]));
+
+it("the end of a group has its moment and its slots", () => {
+  const slots = { from: 0, until: 0x1_0000 };
+  expect(encodePart({ kind: "end", index: toIndex(0), at: 5, slots })).toEqual(endOf(0, 0x1_0000));
+});
+
+it("a backup is whole only with all groups of one cluster, in their order", async () => {
+  const low = [headOf("main"), endOf(0, 0x4000)];
+  const middle = [headOf("main~4"), endOf(0x4000, 0x8000)];
+  const high = [headOf("main~8"), endOf(0x8000, 0x1_0000)];
+  const faultOf = async (...groups: Uint8Array[][]) => (await read(Buffer.concat(groups.flat())))[1];
+  expect(await faultOf(low, middle, high)).toBe(null);
+  expect(await faultOf(low, middle)).toBe("cut");
   for (const groups of [
-    [head, endOf(0, 0x8000), head, endOf(0x8000, 0x1_0000)],
-    [head, endOf(0x8000, 0x1_0000)],
+    [middle, high],
+    [low, high],
+    [low, high, middle],
+    [low, middle, middle, high],
+    [low, middle, high, low],
+    [low, middle.slice(1), high],
+    [low, middle, [headOf("other~8"), ...high.slice(1)]],
+    [low, middle, [headOf("main~8", 2), ...high.slice(1)]],
+    [low, [headOf("main~4"), ...high.slice(1)]],
+    [low, [headOf("main~4"), endOf(0x4000, 0x2_0000)]],
   ])
-    await expect(all(partsOf(inPieces(groups)))).rejects.toMatchObject({
-      fault: "newer",
-      message: expect.stringContaining("several Raft groups"),
-    });
+    expect(await faultOf(...groups)).toBe("damaged");
 });
 
 it("other files, and backups of a later version, are told apart", async () => {

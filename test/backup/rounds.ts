@@ -19,6 +19,7 @@ export async function backUp(
   archive: SmallArchive,
   between: () => void = () => undefined,
   after: Index = toIndex(0),
+  cluster = { name: "main", groups: 1 },
 ): Promise<readonly Uint8Array[]> {
   let isFirst = true;
   const query = async (_call: unknown, _cluster: unknown, request: () => QueryRequest) => {
@@ -31,10 +32,10 @@ export async function backUp(
   };
   const api = {
     router: { query },
-    roster: { mark: () => ({ recoveryTerm: 0 }) },
+    roster: { mark: () => ({ recoveryTerm: 0 }), exact: () => cluster },
     world: { now: () => 5_000 },
   };
-  const source = new BackupSource(async () => ({ api, cluster: { name: "main" } }) as unknown as Visit);
+  const source = new BackupSource(async () => ({ api, cluster }) as unknown as Visit);
   const first = await source.rowsAfter(after, newest);
   const parts: Uint8Array[] = [];
   for await (const part of source.partsAfter(after, first, 1)) parts.push(part);

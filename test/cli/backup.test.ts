@@ -352,6 +352,40 @@ describe("a backup", () => {
     expect(wrong).toMatchObject({ code: 2, stderr: expect.stringContaining("--subscriptions") });
   });
 
+  test("of four groups is restored into a cluster with two", async () => {
+    for (const [name, groups] of Object.entries({ four: 4, two: 2 })) {
+      const body = JSON.stringify({ regions: ["weur"], groups });
+      const headers = { "Content-Type": "application/json" };
+      const made = await fetch(`${cluster.url}/v1/clusters/${name}`, { method: "PUT", headers, body });
+      expect(made.status).toBe(201);
+    }
+    const four = new Timberline({ url: cluster.url, cluster: "four" });
+    const two = new Timberline({ url: cluster.url, cluster: "two" });
+    // The source and its fork have names of different groups, in both clusters.
+    const [source, fork] = ["south", "north"];
+    await four.log(source).create();
+    await four.log(source).append([{ data: "one" }, { data: "two" }]);
+    await four.log(source).fork(fork);
+    await four.log("east").create({ contentType: "application/json" });
+    await four.cluster().limit("acme:", { logs: 7 });
+    await four.subscription("worker").create({ logs: [fork], wakeLog: "east", from: { [fork]: 1 } });
+    const files = [path("four"), path("four-later")] as const;
+    await run("backup", files[0], "--cluster", "four");
+    const { index } = await four.log(fork).append({ data: "three" });
+    await four.log(source).delete();
+    const later = await run("backup", files[1], "--since", files[0], "--cluster", "four", "--json");
+    expect(JSON.parse(later)).toMatchObject({ cluster: "four", groups: 4 });
+    await run("restore", ...files, "--cluster", "two", "--subscriptions");
+    expect(await exported(fork, "two")).toBe(await exported(fork, "four"));
+    await expect(two.log(source).describe()).rejects.toThrow("log-gone");
+    expect((await two.cluster().tenant("acme:")).limits).toMatchObject({ logs: 7 });
+    expect((await two.subscription("worker").get()).logs).toMatchObject([{ name: fork, from: 1 }]);
+    const until = [...files, "--until", `index:${index - 1}`];
+    expect(await program.run("restore", ...until, "--verify")).toMatchObject({ code: 2 });
+    await run("restore", ...until, "--log", fork, "--as", "of-four");
+    expect(await run("read", "of-four")).toBe("one\ntwo\n");
+  });
+
   test("is restored up to a time or an index", async () => {
     const log = client.log("history");
     const { timestamp } = await log.create().then(() => log.append({ data: "early" }));

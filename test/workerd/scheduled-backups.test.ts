@@ -5,6 +5,7 @@ import { contentsOf } from "../../src/backup/contents.ts";
 import { theEnd } from "../../src/backup/moment.ts";
 import { partsOf } from "../../src/backup/parts.ts";
 import type { Env } from "../../src/http/env.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { keyOf } from "../../src/scheduled/backups.ts";
 import worker from "../../src/worker.ts";
 
@@ -38,11 +39,15 @@ beforeAll(async () => {
 });
 
 it("a cron trigger backs up each cluster as a whole", async () => {
-  expect((await request("PUT", "clusters/second")).status).toBe(201);
-  expect((await request("PUT", "clusters/second/logs/small")).status).toBe(201);
+  const groups = new Blob([JSON.stringify({ regions: ["weur"], groups: 2 })], { type: "application/json" });
+  expect((await request("PUT", "clusters/second", groups)).status).toBe(201);
+  // Each group has one of these logs.
+  expect(["south", "north"].map((name) => slotOf(name) >> 15)).toEqual([0, 1]);
+  for (const name of ["south", "north"])
+    expect((await request("PUT", `clusters/second/logs/${name}`)).status).toBe(201);
   await ring(night);
   expect(await tailsIn(keyOf("main", night))).toEqual({ large: 10 });
-  expect(await tailsIn(keyOf("second", night))).toEqual({ small: 0 });
+  expect(await tailsIn(keyOf("second", night))).toEqual({ south: 0, north: 0 });
 });
 
 it("the newest backups stay, and whatever else is in the bucket", async () => {

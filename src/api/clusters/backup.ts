@@ -1,16 +1,17 @@
 import { encodePart, type Part } from "../../backup/parts.ts";
-import { naturalParameter } from "../../http/parameters.ts";
+import { groupQuery, naturalParameter } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { streamOf } from "../../http/records-out/page-response.ts";
 import { invalidParameter } from "../../http/validation.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
+import { slotsOf } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
 import { binary, queryWith, route } from "../../routing/api-route.ts";
-import { askGroup, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
+import { askGroup, type Freshness, inGroup, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
 
 const backupType = "application/vnd.timberline.backup";
@@ -20,14 +21,16 @@ const backupQuery = queryWith({
     description: "Continues a backup that was cut off. Give the last index of its last whole part.",
     default: 0,
   }),
+  ...groupQuery,
 });
 
 /** `GET …/clusters/{cluster}/backup`. */
 export const backupCluster = route({
   summary: "Back up a cluster",
   description:
-    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests.",
+    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several groups, an answer has one group, and the backup is all groups in their order.",
   allows: "admin",
+  problems: ["group-not-found"],
   query: backupQuery,
   responses: {
     200: {
@@ -37,7 +40,7 @@ export const backupCluster = route({
   },
   async handle({ c, query, visit }) {
     const after = toIndex(query.after);
-    const source = new BackupSource(visit);
+    const source = new BackupSource(async () => inGroup(await visit(), query.group));
     const first = await source.rowsAfter(after, newest);
     if (after > first.index)
       throw invalidParameter("query", "after", `is beyond the last index, ${first.index}`);
@@ -53,7 +56,7 @@ export const backupCluster = route({
 /**
  * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
  * give this time, because compaction may remove it. So the first backup creates a log that is never deleted, and all replicas
- * keep the time of that log's creation.
+ * keep the time of that log's creation. The log is in the first group, so that the heads of all groups have the same time.
  * Returns 0 if there is no room for that log: it must be possible to back up a full cluster before trimming it.
  */
 async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
@@ -76,8 +79,8 @@ const partRowsMax = 5_000;
 const queriesMax = 900;
 
 /**
- * Reads the parts of a backup from the nodes. A page has the rows as they are at that moment, without rows that a committed entry
- * has replaced. The backup is complete once a page reaches its node's commit index. No page may come from a node that is behind
+ * Reads the parts of one group from its nodes. A page has the rows as they are at that moment, without rows that a committed entry
+ * has replaced. The group is complete once a page reaches its node's commit index. No page may come from a node that is behind
  * the node of the previous page.
  */
 export class BackupSource {
@@ -129,7 +132,8 @@ export class BackupSource {
       requireOneHistory();
     }
     requireOneHistory();
-    yield encodePart({ kind: "end", index: page.index, at: api.world.now() });
+    const slots = slotsOf({ cluster: cluster.name, groups: api.roster.exact(cluster).groups });
+    yield encodePart({ kind: "end", index: page.index, at: api.world.now(), slots });
   }
 
   /** A page of rows. The records of a volume come before its row, so that a backup with the row always has the records too. */

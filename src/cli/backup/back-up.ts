@@ -1,25 +1,18 @@
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { type Destination, download } from "../../backup/download.ts";
-import {
-  BackupError,
-  decodePart,
-  frame,
-  framesOf,
-  type Head,
-  isSameBackup,
-  type Part,
-} from "../../backup/parts.ts";
+import { BackupError, decodePart, frame, framesOf, Position, type WholeGroup } from "../../backup/parts.ts";
 import { TimberlineError } from "../../client/errors.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
+import { SLOTS } from "../../log/slot.ts";
 import { healthOf, lacksMajority } from "../../wording/health.ts";
-import { size, time } from "../../wording/text.ts";
+import { size } from "../../wording/text.ts";
 import { connect, glanceAt, type Target } from "../connect.ts";
 import { Failure } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
 import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
-import { type Ends, endsOf } from "./parts-in.ts";
+import { groupsIn, momentOf, timeOf } from "./parts-in.ts";
 
 /** Backs up the cluster that the options name. `since` is an earlier backup: only what came after it is written. */
 export async function backUp(path: string, since: string | undefined): Promise<void> {
@@ -31,7 +24,7 @@ export async function backUp(path: string, since: string | undefined): Promise<v
     throw new Failure(`Another backup writes ${path} now. Wait for it, or choose another name.`);
   try {
     if (existsSync(path)) throw new Failure(`${path} exists. Choose another name, or delete it.`);
-    await writeBackup(path, since === undefined ? null : await endsOf(since));
+    await writeBackup(path, since === undefined ? [] : await groupsIn(since));
   } finally {
     lock.close();
     // Remove the lock file only once the backup is complete: another process may have it open.
@@ -39,24 +32,25 @@ export async function backUp(path: string, since: string | undefined): Promise<v
   }
 }
 
-async function writeBackup(path: string, before: Ends | null): Promise<void> {
+async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promise<void> {
   const { main, target } = connect();
   const partial = `${path}.partial`;
-  const file = await BackupFile.open(partial, before);
+  const file = await BackupFile.open(partial, earlier);
   const onLost = async (error: unknown) => say(`${await reasonOf(error, target)} Trying again.`);
   const fetchAll = (onProgress: Progress) => download(main, target.cluster, file, { onProgress, onLost });
-  const { index, at } = await resumable(() => withProgress("Backing up", fetchAll, "entries"))
+  const groups = await resumable(() => withProgress("Backing up", fetchAll, "entries"))
     .finally(() => file.close())
     .catch(async (error: unknown) => {
-      if (file.head === null) await rm(partial, { force: true });
+      const { isEmpty, head } = file.position;
+      if (isEmpty) await rm(partial, { force: true });
       if (!(error instanceof BackupError && error.fault === "other")) throw error;
-      if (file.head === null) throw new Failure(otherCluster);
+      if (earlier.length > 0 && head === null) throw new Failure(otherCluster);
       throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
     });
   await rename(partial, path);
   const { size: bytes } = await stat(path);
-  const done = { file: path, cluster: target.cluster, index, at, bytes };
-  await answer(done, () => `${path} has ${target.cluster} as of ${time(at)} (${size(bytes)}).`);
+  const done = { file: path, cluster: target.cluster, ...momentOf(groups), bytes };
+  await answer(done, () => `${path} has ${target.cluster} as of ${timeOf(groups)} (${size(bytes)}).`);
 }
 
 /** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
@@ -74,23 +68,18 @@ const otherCluster = "The earlier backup is of another cluster, or was made befo
 /** A backup that is being written. It may continue an earlier backup. */
 export class BackupFile implements Destination {
   readonly #file: FileHandle;
-  readonly #before: Ends | null;
-  /** The backup's head; null: the file is still empty. */
-  head: Head | null = null;
-  /** This file, or the backup before it, has all rows up to this index. */
-  after: number;
+  readonly position: Position;
 
-  private constructor(file: FileHandle, before: Ends | null) {
+  private constructor(file: FileHandle, earlier: readonly WholeGroup[]) {
     this.#file = file;
-    this.#before = before;
-    this.after = before?.end.index ?? 0;
+    this.position = new Position(earlier);
   }
 
   /** Opens a file to go on after its last whole part, or begins a new one. Throws `Failure` if the file is not a backup. */
-  static async open(path: string, before: Ends | null): Promise<BackupFile> {
+  static async open(path: string, earlier: readonly WholeGroup[]): Promise<BackupFile> {
     // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
-    const file = new BackupFile(handle, before);
+    const file = new BackupFile(handle, earlier);
     try {
       const length = await file.#readWholeParts(path);
       if (length === 0 && (await handle.stat()).size > 0)
@@ -105,12 +94,15 @@ export class BackupFile implements Destination {
 
   /** Reads the parts that an earlier run has written. Returns their length, bytes. */
   async #readWholeParts(path: string): Promise<number> {
+    const { position } = this;
     let [length, read] = [0, 0];
     try {
       for await (const payload of framesOf(createReadStream(path))) {
-        const part = decodePart(payload, this.head === null);
-        if (part.kind === "end" || (part.kind === "rows" && part.after !== this.after)) break;
-        this.#has(part);
+        const part = decodePart(payload, position.isEmpty);
+        // The last end is asked for again, so that the cluster confirms the backup.
+        if (!position.isNext(part) || (part.kind === "end" && part.slots.until === SLOTS)) break;
+        if (part.kind === "head" && !position.continuesEarlier(part)) throw new Failure(otherCluster);
+        position.pass(part);
         read += frame(payload).length;
         // Archived parts belong to the rows that follow them. If those rows are missing, the server sends the parts again.
         if (part.kind !== "archived") length = read;
@@ -121,21 +113,12 @@ export class BackupFile implements Destination {
     return length;
   }
 
-  async append(payload: Uint8Array, part: Part): Promise<void> {
-    this.#has(part);
+  async append(payload: Uint8Array): Promise<void> {
     await this.#file.appendFile(frame(payload));
   }
 
   /** Resolves once the whole file is on the disk. */
   close(): Promise<void> {
     return this.#file.sync().finally(() => this.#file.close());
-  }
-
-  #has(part: Part): void {
-    if (part.kind === "head") {
-      if (this.#before !== null && !isSameBackup(part, this.#before.head)) throw new Failure(otherCluster);
-      this.head = part;
-    }
-    if (part.kind === "rows") this.after = part.upTo;
   }
 }

@@ -1,48 +1,47 @@
 import { createReadStream } from "node:fs";
-import { BackupError, type End, type Head, isSameBackup, type Part, partsOf } from "../../backup/parts.ts";
-import { type Index, toIndex } from "../../raft/types.ts";
+import { BackupError, type Part, Position, partsOf, type WholeGroup } from "../../backup/parts.ts";
+import { time } from "../../wording/text.ts";
 import { Failure } from "../failure.ts";
 
-/** The two ends of a backup in a file. */
-export interface Ends {
-  readonly head: Head;
-  readonly end: End;
-}
-
 /**
- * The parts of a backup, which may be in several files: each file continues where the previous one ends. All files must be
- * complete. Throws `Failure`, which names the file.
+ * The parts of a backup, which may be in several files: in each file, each group continues where it ends in the previous file. All
+ * files must be complete. Throws `Failure`, which names the file.
  */
 export async function* partsIn(paths: readonly string[]): AsyncGenerator<Part> {
-  let head: Head | null = null;
-  let reached = toIndex(0);
-  for (const [at, path] of paths.entries()) {
-    for await (const part of partsOfFile(path, reached)) {
-      if (part.kind === "head" && head !== null && !isSameBackup(part, head))
+  let earlier: readonly WholeGroup[] = [];
+  for (const path of paths) {
+    const position: Position = new Position(earlier);
+    for await (const part of partsOfFile(path, position)) {
+      if (part.kind === "head" && !position.continuesEarlier(part))
         throw new Failure(`${path} is a backup of another cluster.`);
-      const isBetween = part.kind === "head" ? at > 0 : part.kind === "end" && at < paths.length - 1;
-      if (!isBetween) yield part;
-      if (part.kind === "head") head = part;
-      if (part.kind === "end") reached = part.index;
+      yield part;
     }
+    earlier = position.groups;
   }
 }
 
 /** Reads a whole file. Throws `Failure`. */
-export async function endsOf(path: string): Promise<Ends> {
-  let head: Head | null = null;
-  let end: End | null = null;
-  for await (const part of partsOfFile(path, null)) {
-    if (part.kind === "head") head = part;
-    if (part.kind === "end") end = part;
-  }
-  if (head === null || end === null) throw new Failure(`${path} is empty.`);
-  return { head, end };
+export async function groupsIn(path: string): Promise<readonly WholeGroup[]> {
+  const position = new Position(null);
+  for await (const _ of partsOfFile(path, position));
+  return position.groups;
 }
 
-async function* partsOfFile(path: string, after: Index | null): AsyncGenerator<Part> {
+/** The moment of a backup, for its JSON. Of several groups, `at` is the moment of the first and oldest. */
+export function momentOf(groups: readonly WholeGroup[]) {
+  const { index = 0, at = 0 } = groups[0]?.end ?? {};
+  return groups.length === 1 ? { index, at } : { groups: groups.length, at };
+}
+
+/** The time of a backup as a text: from its first group to its last, and not after `until`, ms since the epoch. */
+export function timeOf(groups: readonly WholeGroup[], until = Number.POSITIVE_INFINITY): string {
+  const times = groups.map(({ end }) => time(Math.min(end.at, until)));
+  return [...new Set([times[0], times.at(-1)])].join(" to ");
+}
+
+async function* partsOfFile(path: string, position: Position): AsyncGenerator<Part> {
   try {
-    yield* partsOf(createReadStream(path), after);
+    yield* partsOf(createReadStream(path), position);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     throw new Failure(`${path} can't be used. ${error.message}`);

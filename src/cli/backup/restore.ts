@@ -7,7 +7,6 @@ import {
   type Selection,
 } from "../../backup/contents.ts";
 import { type Moment, theEnd } from "../../backup/moment.ts";
-import type { End } from "../../backup/parts.ts";
 import { stepsOf } from "../../backup/replay.ts";
 import { isProblem, TimberlineError } from "../../client/errors.ts";
 import type { Subscription, SubscriptionSettings } from "../../client/subscription.ts";
@@ -18,12 +17,12 @@ import {
   type Link,
   type SubscriptionConfiguration,
 } from "../../streams/subscriptions/state.ts";
-import { count, time } from "../../wording/text.ts";
+import { count } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { exitCodes, Failure, misuse, sentenceOf } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { answer, resumable, withProgress } from "../output.ts";
-import { partsIn } from "./parts-in.ts";
+import { momentOf, partsIn, timeOf } from "./parts-in.ts";
 import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
 
 export interface RestoreOptions {
@@ -43,14 +42,16 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
     throw misuse("--subscriptions is for the whole cluster, and not for --log.");
   for (const path of paths) await assertLasting(path);
   const contents = await contentsOf(partsIn(paths), until);
+  if (Number.isFinite(until.index) && contents.groups.length > 1 && log === undefined)
+    throw misuse("Each group of this backup has its own indexes. Give --until a time, or name a --log.");
   const files = paths.join(" with ");
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
   if (selection === null)
-    throw new Failure(`${files} has no log ${log} as of ${momentText(until, contents.end)}.`);
+    throw new Failure(`${files} has no log ${log} as of ${momentText(until, contents)}.`);
   const found = summaryOf(contents, selection);
   const rest = log === undefined ? subscriptionsText(found, subscriptions) : "";
   const aged = keepAll ? "" : agedText(selection);
-  const text = (): string => `${textOf(found, momentText(until, contents.end))}${aged}${rest}`;
+  const text = (): string => `${textOf(found, momentText(until, contents))}${aged}${rest}`;
   if (verify) return answer(found, () => `${files} is whole. ${text()}`);
   const client = connect();
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
@@ -78,18 +79,18 @@ function lastingNames({ targets }: Selection, keepsAll: boolean): readonly strin
 }
 
 /** Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds the log's name. */
-function nameOf({ head, end }: Contents, { index, time: last }: Moment): string {
+function nameOf({ cluster, groups }: Contents, { index, time: last }: Moment): string {
   const moment = [index, last].filter(Number.isFinite).join("");
-  return `${head.cluster}@${end.index}/${end.at}${moment === "" ? "" : `<${moment}`}`;
+  const entries = groups.reduce((sum, { end }) => sum + end.index, 0);
+  return `${cluster}@${entries}/${groups.at(-1)?.end.at}${moment === "" ? "" : `<${moment}`}`;
 }
 
-function summaryOf({ head, end, subscriptions }: Contents, { targets }: Selection) {
+function summaryOf({ cluster, groups, subscriptions }: Contents, { targets }: Selection) {
   const logs = targets.filter(({ log }) => !log.deleted);
   const records = logs.reduce((sum, { log }) => sum + Math.max(0, log.tail - log.state.earliest), 0);
   const incomplete = logs.filter(({ log }) => isIncomplete(log)).map(({ name }) => name);
-  const { index, at } = end;
   const facts = { logs: logs.length, records, incomplete, subscriptions: [...subscriptions.keys()] };
-  return { cluster: head.cluster, index, at, ...facts };
+  return { cluster, ...momentOf(groups), ...facts };
 }
 
 type Summary = ReturnType<typeof summaryOf>;
@@ -98,8 +99,8 @@ const restoredText = (name: string, { incomplete }: Summary): string =>
   incomplete.length === 0 ? `${name} has it all.` : `${name} has all that the backup has.`;
 
 /** The moment as of which a backup is restored. */
-const momentText = ({ index, time: last }: Moment, { at }: End): string =>
-  Number.isFinite(index) ? `index ${index}` : time(Math.min(last, at));
+const momentText = ({ index, time: last }: Moment, { groups }: Contents): string =>
+  Number.isFinite(index) ? `index ${index}` : timeOf(groups, last);
 
 function textOf({ cluster, logs, records, incomplete }: Summary, moment: string): string {
   const lines = [

@@ -33,7 +33,7 @@ describe("a backup", () => {
     const [head, rows, end] = await backup();
     expect(head).toEqual({ kind: "head", cluster: "main", since: expect.any(Number), recoveryTerm: 0 });
     expect(rows).toMatchObject({ kind: "rows", after: 0, upTo: 2, entries: [{ index: 1 }, { index: 2 }] });
-    expect(end).toEqual({ kind: "end", index: 2, at: api.now });
+    expect(end).toEqual({ kind: "end", index: 2, at: api.now, slots: { from: 0, until: 0x1_0000 } });
   });
 
   test("names the time of the cluster's first backup, by which clusters are told apart", async () => {

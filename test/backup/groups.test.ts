@@ -1,0 +1,304 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, test } from "vitest";
+import { allLogs, contentsOf, oneLog } from "../../src/backup/contents.ts";
+import { download } from "../../src/backup/download.ts";
+import { theEnd } from "../../src/backup/moment.ts";
+import { frame, framesOf, type WholeGroup } from "../../src/backup/parts.ts";
+import { stepsOf } from "../../src/backup/replay.ts";
+import { BackupFile } from "../../src/cli/backup/back-up.ts";
+import { groupsIn, partsIn } from "../../src/cli/backup/parts-in.ts";
+import { sendSteps } from "../../src/cli/backup/send-steps.ts";
+import { Connection } from "../../src/client/connection.ts";
+import { pack } from "../../src/log/packed.ts";
+import { groupNameAt, SLOTS, slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { RestoreCommand } from "../../src/log/types.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { Harness, problem } from "../api/harness.ts";
+import { appendTo, begun, forkOf, run } from "../storage/fixture.ts";
+import { memoryStorage } from "../storage/node-database.ts";
+import { backUp, compact, inPieces } from "./rounds.ts";
+import { SmallArchive } from "./small-archive.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "timberline-groups-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+let files = 0;
+
+function fileOf(bytes: Uint8Array = new Uint8Array()): string {
+  const path = join(directory, `${++files}`);
+  writeFileSync(path, bytes);
+  return path;
+}
+
+const clusterWith = (groups: number): Harness => new Harness({ LOCAL: "on", GROUPS: `${groups}` });
+
+/** The first name with this beginning that belongs to the k-th of four groups. */
+function nameIn(k: number, beginning: string): string {
+  for (let at = 0; ; at += 1) if (slotOf(`${beginning}${at}`) >> 14 === k) return `${beginning}${at}`;
+}
+
+/** Each request comes to a new isolate, which knows neither the groups nor an alias. */
+function connectionTo(api: Harness): Connection {
+  const root = "http://timberline.localhost";
+  const fetch = (url: string, { method = "GET", body = null }: RequestInit) =>
+    api.sibling().request(method, url.slice(root.length), { body });
+  return new Connection({ url: root, fetch });
+}
+
+async function backedUp(api: Harness, earlier: readonly WholeGroup[] = [], path = fileOf()): Promise<string> {
+  const file = await BackupFile.open(path, earlier);
+  await download(connectionTo(api), "main", file).finally(() => file.close());
+  return path;
+}
+
+/** The steps for all logs, or for `log` under the name `copy`. */
+async function stepsIn(paths: readonly string[], log?: string): Promise<AsyncIterable<RestoreCommand>> {
+  const contents = await contentsOf(partsIn(paths), theEnd);
+  const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
+  if (selection === null) throw new Error(`there is no ${log}`);
+  const options = { from: "file", until: theEnd, keepsAll: false, tails: new Map() };
+  return stepsOf(() => partsIn(paths), selection, options);
+}
+
+async function restore(api: Harness, paths: readonly string[], log?: string): Promise<Harness> {
+  const target = { url: "", cluster: "main", token: undefined };
+  await sendSteps({ main: connectionTo(api), target }, await stepsIn(paths, log), () => undefined, 0);
+  return api;
+}
+
+const [a, b, gone] = [nameIn(0, "a"), nameIn(1, "b"), nameIn(2, "gone")];
+/** The key of the first fork's alias looks like that of a consumer. */
+const [fork, deeper, orphan] = [nameIn(3, "c:"), nameIn(0, "deeper"), nameIn(1, "orphan")];
+/** A plain log under the name of a deleted fork. */
+const reused = nameIn(2, "reused");
+const names = [a, b, gone, fork, deeper, orphan, reused];
+
+async function done(answer: Promise<{ readonly status: number }>): Promise<void> {
+  expect((await answer).status).toBeLessThan(300);
+}
+
+async function lived(groups: number): Promise<Harness> {
+  const api = clusterWith(groups);
+  const make = async (name: string, source?: string): Promise<void> => {
+    await done(api.sendJson("PUT", `/v1/logs/${name}`, source === undefined ? {} : { fork: { source } }));
+    for (const at of [1, 2]) await done(api.appendRecords(name, { data: `${name} ${at}` }));
+  };
+  for (const name of [a, b, gone]) await make(name);
+  await make(fork, b);
+  await make(deeper, fork);
+  await make(orphan, gone);
+  await make(reused, a);
+  for (const name of [gone, reused]) await done(api.send("DELETE", `/v1/logs/${name}`));
+  await make(reused);
+  await done(api.appendRecords(b, { data: "after the fork" }));
+  for (const name of [a, fork])
+    await done(api.sendJson("PUT", `/v1/logs/${name}/consumers/reader`, { position: 1 }));
+  await done(api.sendJson("PUT", "/v1/clusters/main/tenants/c:/limits", { logs: 7 }));
+  return api;
+}
+
+/** What clients see of the logs. */
+async function seen(api: Harness): Promise<unknown> {
+  const all = names.map(async (name) => {
+    const { status, json: log } = await api.sibling().send("GET", `/v1/logs/${name}`);
+    const { json: consumer } = await api.send("GET", `/v1/logs/${name}/consumers/reader`);
+    return [name, status, log.fork, consumer.position, (await api.read(name)).json.records];
+  });
+  return Promise.all(all);
+}
+
+const dataOf = async (api: Harness, name: string) =>
+  (await api.read(name)).json.records.map(({ data }: { data: string }) => data);
+
+test.each([
+  [4, 1],
+  [1, 4],
+  [4, 2],
+  [2, 16],
+])("a backup of %i groups is restored into %i, and twice as once", async (from, to) => {
+  const original = await lived(from);
+  const file = await backedUp(original);
+  const contents = await contentsOf(partsIn([file]), theEnd);
+  expect(contents.groups).toHaveLength(from);
+  expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
+  expect(contents.limits).toMatchObject([["c:", { logs: 7 }]]);
+  const copy = clusterWith(to);
+  for (let time = 0; time < 2; time += 1)
+    expect(await seen(await restore(copy, [file]))).toEqual(await seen(original));
+  await done(copy.sibling().appendRecords(deeper, { data: "new" }));
+  expect(await dataOf(copy, deeper)).toHaveLength(7);
+});
+
+test("one log comes from its own group, though logs of other groups have the same ids", async () => {
+  const original = await lived(4);
+  const file = await backedUp(original);
+  for (const name of [a, b, deeper, orphan])
+    expect(await dataOf(await restore(clusterWith(2), [file], name), "copy")).toEqual(
+      await dataOf(original, name),
+    );
+});
+
+/** A file with two groups, which has these storages as they are. */
+async function fileOfGroups(archives: readonly SmallArchive[]): Promise<string> {
+  const groups = archives.map((archive, at) =>
+    backUp(archive, undefined, toIndex(0), { name: groupNameAt("main", (at * SLOTS) / 2), groups: 2 }),
+  );
+  return fileOf(Buffer.concat((await Promise.all(groups)).flat()));
+}
+
+test("archived records come from the archive of their own group", async () => {
+  const archives = [a, gone].map((name, group) => {
+    const archive = new SmallArchive(begun(memoryStorage()));
+    const appends = [0, 1, 2, 3, 4, 5].map((at) => appendTo(name, { fill: 10 * group + at }));
+    run(archive.storage, [createCommand(name), ...appends, forkOf(name, `${name}-fork`, 3)]);
+    for (let volume = 0; volume <= group; volume += 1) archive.take(name, 2_000);
+    compact(archive.storage);
+    return archive;
+  });
+  const file = await fileOfGroups(archives);
+  const { logs } = await contentsOf(partsIn([file]), theEnd);
+  expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
+  const fillsOf = async (api: Harness, name: string) =>
+    (await api.read(name)).json.records.map(({ base64 }: { base64: string }) => atob(base64).charCodeAt(0));
+  const copy = await restore(clusterWith(4), [file]);
+  expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
+  expect(await fillsOf(copy, gone)).toEqual([10, 11, 12, 13, 14, 15]);
+  expect(await fillsOf(copy, `${gone}-fork`)).toEqual([10, 11, 12]);
+  expect(await fillsOf(await restore(copy, [file], `${gone}-fork`), "copy")).toEqual([10, 11, 12]);
+});
+
+test("of two logs with one name, which a lost alias can leave, only the newer one is restored", async () => {
+  const archives = [2_000, 1_000].map((now, others) => {
+    const storage = begun(memoryStorage());
+    run(storage, [...(others > 0 ? [createCommand("other")] : []), createCommand("twice")], { now });
+    return new SmallArchive(storage);
+  });
+  const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
+  expect(logs.filter(({ name }) => name === "twice")).toMatchObject([{ group: "main" }]);
+});
+
+describe("a backup of several groups", () => {
+  test("is not whole after any of its parts but the last, and goes on from each", async () => {
+    const original = await lived(4);
+    const path = await backedUp(original);
+    const { logs } = await contentsOf(partsIn([path]), theEnd);
+    const parts: Uint8Array[] = [];
+    for await (const payload of framesOf(inPieces([readFileSync(path)]))) parts.push(frame(payload));
+    expect(parts).toHaveLength(12);
+    for (let count = 1; count < parts.length; count += 1) {
+      const cut = fileOf(Buffer.concat(parts.slice(0, count)));
+      await expect(groupsIn(cut)).rejects.toThrow("end is missing");
+      original.nodes.asked.length = 0;
+      await backedUp(original, [], cut);
+      expect((await contentsOf(partsIn([cut]), theEnd)).logs).toEqual(logs);
+      const read = original.nodes.asked.filter(
+        ({ request }) => request.kind === "query" && request.query.kind === "rows",
+      );
+      expect(read).toHaveLength(4 - Math.floor(count / 3));
+    }
+  });
+
+  test("goes on from an earlier one in each group, but not from one of another cluster", async () => {
+    const original = await lived(4);
+    const monday = await backedUp(original);
+    for (const name of [orphan, fork]) await done(original.appendRecords(name, { data: "tuesday" }));
+    const tuesday = await backedUp(original, await groupsIn(monday));
+    await done(original.send("DELETE", `/v1/logs/${b}`));
+    const wednesday = await backedUp(original, await groupsIn(tuesday));
+    expect(await seen(await restore(clusterWith(2), [monday, tuesday, wednesday]))).toEqual(
+      await seen(original),
+    );
+    for (const wrong of [[tuesday], [monday, wednesday]])
+      await expect(stepsIn(wrong)).rejects.toThrow("It continues a backup");
+    original.nodes.clock += 1;
+    const other = clusterWith(4);
+    other.nodes.clock = original.nodes.clock;
+    await expect(backedUp(other, await groupsIn(monday))).rejects.toThrow("another backup");
+  });
+
+  test("has no group that the cluster lacks", async () => {
+    const answer = await clusterWith(2).send("GET", "/v1/clusters/main/backup?group=4");
+    expect(answer).toMatchObject(problem(404, "group-not-found"));
+  });
+});
+
+describe("a request with steps for several groups", () => {
+  const send = (api: Harness, steps: readonly object[]) =>
+    api.send("POST", "/v1/clusters/main/restore", { body: new Uint8Array(pack(steps)) });
+  const step = (name: string, one: object) => ({ kind: "restore", name, from: "file", step: one });
+  const begin = (name: string, sourceName?: string) => {
+    const forked = sourceName === undefined ? null : { sourceName, anchor: 0, subOffset: 0 };
+    return step(name, { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: forked });
+  };
+  const skip = (name: string) => step(name, { kind: "skip", to: 5 });
+  const many = Array.from({ length: 200 }, (_, at) => `log${at}`);
+  const forks = [begin(a), ...many.map((name) => begin(name, a))];
+
+  /** Sends steps as the command line does, each time to a new isolate. Returns the calls to nodes of each request. */
+  async function callsFor(api: Harness, steps: readonly object[]): Promise<readonly number[]> {
+    const calls: number[] = [];
+    for (let left = steps; left.length > 0; ) {
+      api.nodes.asked.length = 0;
+      const { status, json } = await send(api.sibling(), left);
+      expect(status === 204 || json.done > 0).toBe(true);
+      calls.push(api.nodes.asked.length);
+      left = left.slice(json?.done ?? left.length);
+    }
+    return calls;
+  }
+
+  test("makes one call to each group, and one more in a new isolate", async () => {
+    const [four, one] = [clusterWith(4), clusterWith(1)];
+    for (const api of [four, one]) await api.send("GET", "/v1/logs");
+    expect(await callsFor(four, [...many.map((name) => begin(name)), ...many.map(skip)])).toEqual([5]);
+    expect(await callsFor(one, [...forks, ...many.map(skip)])).toEqual([1]);
+  });
+
+  test("makes progress with a bounded number of calls, however many forks and unknown aliases it has", async () => {
+    const api = clusterWith(4);
+    for (const steps of [forks, many.map(skip)]) {
+      const calls = await callsFor(api, steps);
+      expect(calls.length).toBeGreaterThan(1);
+      expect(Math.max(...calls)).toBeLessThan(250);
+    }
+    const { logs } = (await api.send("GET", "/v1/logs?prefix=log&limit=1000")).json;
+    expect(logs.map(({ tail }: { tail: number }) => tail)).toEqual(many.map(() => 5));
+  });
+
+  test("answers in time if the groups are slow", async () => {
+    const api = clusterWith(4);
+    await api.send("GET", "/v1/logs");
+    const ask = api.nodes.ask.bind(api.nodes);
+    api.nodes.ask = (...args) => {
+      api.now += 500;
+      return ask(...args);
+    };
+    const before = api.now;
+    expect(await send(api, forks)).toMatchObject({ status: 200, json: { done: expect.any(Number) } });
+    expect(api.now - before).toBeLessThan(10_000);
+  });
+
+  test("begins a fork after the earlier steps of its source, and before the later ones", async () => {
+    const api = clusterWith(4);
+    await done(send(api, [begin(b), begin(fork, b), skip(b)]));
+    expect((await api.send("GET", `/v1/logs/${fork}`)).json).toMatchObject({ earliest: 0, tail: 0 });
+    const order = api.nodes.asked.flatMap(({ group, request }) => {
+      if (group !== "main~4") return [];
+      if (request.kind === "commands") return request.commands.map(({ name }) => name);
+      return request.kind === "command" ? request.command.name : [];
+    });
+    expect(order).toEqual([b, fork, b]);
+  });
+
+  test("fails while a group has no leader, and can be sent again", async () => {
+    const api = clusterWith(4);
+    await api.send("GET", "/v1/logs");
+    api.nodes.leaders.set("main~4", null);
+    const steps = [begin(a), begin(b), begin(fork, b)];
+    expect(await send(api, steps)).toMatchObject(problem(503, "no-leader"));
+    api.nodes.leaders.set("main~4", 2);
+    expect((await send(api, steps)).status).toBe(204);
+  });
+});
