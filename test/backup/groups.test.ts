@@ -217,11 +217,6 @@ describe("a backup of several groups", () => {
     other.nodes.clock = original.nodes.clock;
     await expect(backedUp(other, await groupsIn(monday))).rejects.toThrow("another backup");
   });
-
-  test("has no group that the cluster lacks", async () => {
-    const answer = await clusterWith(2).send("GET", "/v1/clusters/main/backup?group=4");
-    expect(answer).toMatchObject(problem(404, "group-not-found"));
-  });
 });
 
 describe("a request with steps for several groups", () => {

@@ -123,6 +123,11 @@ describe("a backup", () => {
     expect(beyond).toMatchObject(problem(400, "invalid-request", { detail: expect.stringContaining("2") }));
   });
 
+  test("has no group that the cluster lacks", async () => {
+    const answer = await api.send("GET", "/v1/clusters/main/backup?group=8");
+    expect(answer).toMatchObject(problem(404, "group-not-found"));
+  });
+
   test("is only for administrators of the whole cluster", async () => {
     const guarded = new Harness({ ADMIN_TOKEN: "secret" });
     for (const [method, path] of [
