@@ -362,13 +362,13 @@ describe("a backup", () => {
     const four = new Timberline({ url: cluster.url, cluster: "four" });
     const two = new Timberline({ url: cluster.url, cluster: "two" });
     // The source and its fork have names of different groups, in both clusters.
-    const [source, fork] = ["south", "north"];
+    const [source, fork] = ["north", "south"];
     await four.log(source).create();
     await four.log(source).append([{ data: "one" }, { data: "two" }]);
     await four.log(source).fork(fork);
-    await four.log("east").create({ contentType: "application/json" });
+    await four.log("wakes").create({ contentType: "application/json" });
     await four.cluster().limit("acme:", { logs: 7 });
-    await four.subscription("worker").create({ logs: [fork], wakeLog: "east", from: { [fork]: 1 } });
+    await four.subscription("worker").create({ logs: [fork], wakeLog: "wakes", from: { [fork]: 1 } });
     const files = [path("four"), path("four-later")] as const;
     await run("backup", files[0], "--cluster", "four");
     const { index } = await four.log(fork).append({ data: "three" });
