@@ -73,6 +73,25 @@ tests:
               summary: Node 2 of main (enam) does not answer, so replace it if its region does not come back.
               runbook: docs/guides/incidents.md#a-member-is-down
 
+  - name: a group without a leader is not hidden by one that works, and node 1 of one group is not node 1 of another
+    interval: 1m
+    input_series:
+      - { series: 'timberline_node_up{cluster="main",group="0",node="1",region="weur"}', values: "1x40" }
+      - { series: 'timberline_node_leader{cluster="main",group="0",node="1",region="weur"}', values: "1x40" }
+      - { series: 'timberline_node_up{cluster="main",group="8",node="1",region="weur"}', values: "0x40" }
+      - { series: 'timberline_node_lag_entries{cluster="main",group="8",node="1",region="weur"}', values: "9000x40" }
+      - { series: 'timberline_node_peer_call_failures_total{cluster="main",group="8",node="2",region="enam",peer="1"}', values: "0+60x40" }
+    alert_rule_test:
+      - { eval_time: 35m, alertname: TimberlineMemberBehind }
+      - { eval_time: 35m, alertname: TimberlineBrokenLink }
+      - eval_time: 35m
+        alertname: TimberlineNoLeader
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: main, group: 8 }
+            exp_annotations:
+              summary: The cluster main (group 8) has no leader and takes no appends, so bring back a majority of its members.
+              runbook: docs/guides/incidents.md#no-leader
+
   - name: a link is broken between nodes that work; calls to a dead node are no news
     interval: 1m
     input_series:

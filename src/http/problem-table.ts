@@ -229,7 +229,7 @@ export const clusterProblems = {
     status: 503,
     title: "Not all nodes of the cluster could be reached",
     description:
-      "So some nodes were not set up, deleted or taken back. Send the same request again until it succeeds: it continues where this one stopped.",
+      "So some nodes were not set up, deleted or taken back, or some groups lack a tenant's new limits. Send the same request again until it succeeds: it continues where this one stopped.",
     retryAfterS: 1,
   },
   "node-lost": {

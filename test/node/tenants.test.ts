@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { encodeLimits, ITEM_BYTES, type Limits, noLimits } from "../../src/log/documents.ts";
-import { TENANTS_LOG } from "../../src/log/limits.ts";
+import { ALIASES_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
+import { encodeAlias } from "../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
@@ -414,5 +415,48 @@ describe("many forks at the end of a long chain", () => {
     }
     expect(looks()).toBeGreaterThan(0);
     expect(looks()).toBeLessThan(5 * (depth + width));
+  });
+});
+
+describe("an alias", () => {
+  const alias = (key: string): Command => ({
+    ...{ kind: "document", name: ALIASES_LOG, key },
+    ...{ value: encodeAlias(0x8000), expectedVersion: null },
+  });
+
+  it("counts towards the bytes of the tenant whose prefix its name has, and is refused at the limit", () => {
+    const node = new Shared();
+    node.send(createCommand(ALIASES_LOG));
+    node.send(limitOf("t/", { bytes: 2 * ITEM_BYTES }));
+    node.send(alias("u/1"));
+    const verdicts = ["t/1", "t/2", "t/3"].map((name) => node.send(alias(name), "t/"));
+    expect(verdicts.map((one) => one === "bytes-limit")).toEqual([false, false, true]);
+    expect(node.usage("t/")).toMatchObject({ logs: 0, bytes: 2 * ITEM_BYTES });
+    expect(node.send(createCommand("t/4"), "t/")).toBe("bytes-limit");
+  });
+
+  it.each([
+    ["aliases", 520, 30],
+    ["logs", 30, 520],
+    ["both", 510, 520],
+  ])("is counted once if the %s don't fit into one part", (_, aliases, logs) => {
+    const node = new Shared();
+    node.send(createCommand(ALIASES_LOG));
+    // Both kinds of names spread over the same range, so each has names on both sides of the cut.
+    const names = (count: number, end: string) =>
+      Array.from(
+        { length: count },
+        (_, at) => `t/${String(Math.floor((at * 999) / (count - 1))).padStart(3, "0")}${end}`,
+      );
+    for (const name of names(aliases, "a")) node.ask(command(alias(name)));
+    for (const name of names(logs, "b")) node.ask(command(createCommand(name)));
+    node.pass(10);
+    const first = node.usage("t/");
+    const second = usageOf({ prefix: "t/", after: first.next }, node.host.storage, node.lastIndex);
+    expect([first.next === null, second.next]).toEqual([false, null]);
+    expect([first.logs + second.logs, first.bytes + second.bytes]).toEqual([
+      logs,
+      (aliases + logs) * ITEM_BYTES,
+    ]);
   });
 });

@@ -1,18 +1,17 @@
 import { authorize } from "../../http/auth/auth.ts";
 import { isLocal } from "../../http/env.ts";
-import { nodeId, TIMEOUT_MS } from "../../http/parameters.ts";
+import { groupQuery, nodeId, TIMEOUT_MS } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { MAIN } from "../../http/scope.ts";
-import { validated } from "../../http/validation.ts";
+import { queryOf, validated } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
-import { json, type Route, route } from "../../routing/api-route.ts";
+import { json, queryWith, type Route, route } from "../../routing/api-route.ts";
 import { membersFound, statusOf } from "../../routing/bootstrap.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { askGroup, leftMs, newest, type Visit, visit } from "../../routing/visit.ts";
 import type { Status } from "../../transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../transport/time.ts";
-import { surveyCluster } from "./status.ts";
+import { reachGroup, surveyGroup } from "./surveys.ts";
 
 /** The pause between two checks for the new leader, ms. */
 const pollMs = 50;
@@ -36,10 +35,12 @@ export const transferLeadership = route({
   description:
     "The leader brings the member up to date, and accepts no appends meanwhile. Then the member campaigns.",
   allows: "admin",
-  problems: ["node-not-found", "transfer-failed"],
+  problems: ["group-not-found", "node-not-found", "transfer-failed"],
+  query: queryWith(groupQuery),
   body: leaderInput,
   responses: { 200: json("It leads.", leaderOutput) },
-  handle: async ({ c, body, visit }) => c.json(await transfer(await visit(), body.node)),
+  handle: async ({ c, query, body, visit }) =>
+    c.json(await transfer(await reachGroup(await visit(), query.group), body.node)),
 });
 
 /**
@@ -74,22 +75,25 @@ async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number)
 }
 
 /**
- * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`. Only a local cluster has this route, and the document leaves it out.
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`, in the group of `?group=`. Only a local cluster has this route, and
+ * the document leaves it out.
  * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
  */
 export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
+  const query = z.object(groupQuery);
   routes.on(method, path, async (c) => {
     if (!isLocal(c.env)) return c.notFound();
     await authorize(c, "admin", "");
     const { id } = validated(params, "path", c.req.param());
-    const at = await visit(c, api, TIMEOUT_MS);
+    const { group } = validated(query, "query", queryOf(c));
+    const at = await reachGroup(await visit(c, api, TIMEOUT_MS), group);
     if (id === "leader") await keepAwake(at);
-    const seen = await surveyCluster(at);
+    const seen = await surveyGroup(at);
     const node = id === "leader" ? seen.leader?.identity.id : id;
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
     const member = membersFound(seen, at.cluster).find((candidate) => candidate.id === node);
-    if (member === undefined) throw nodeNotFound(MAIN, node);
+    if (member === undefined) throw nodeNotFound(at.cluster.name, node);
     await at.call.nodes.abort(member);
     if (id !== "leader" || seen.leader === null) return c.body(null, 204);
     console.log(`Node ${node}, the leader, crashed.`);
@@ -110,7 +114,7 @@ async function keepAwake(at: Visit): Promise<void> {
 /** The leader of a later term. Throws the problem `no-leader` if there is none in time. */
 async function successor(at: Visit, term: Term): Promise<Status> {
   while (leftMs(at) > 0) {
-    const { leader } = await surveyCluster(at);
+    const { leader } = await surveyGroup(at);
     if (leader !== null && leader.currentTerm > term) return leader;
     await at.api.world.sleep(pollMs);
   }

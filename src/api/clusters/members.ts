@@ -1,4 +1,4 @@
-import { naturalParameter, nodeId, nodeIds } from "../../http/parameters.ts";
+import { groupQuery, naturalParameter, nodeId, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { type Configuration, isMember } from "../../raft/configuration.ts";
@@ -13,6 +13,7 @@ import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import type { MembersAnswer, MembersRefused } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { reachGroup } from "./surveys.ts";
 
 const placeInput = z.strictObject({ region: z.enum(regions) });
 const expectedIndex =
@@ -44,6 +45,7 @@ export const membersOutput = z
   });
 
 const problems = [
+  "group-not-found",
   "node-not-found",
   "members-change-under-way",
   "stale-configuration",
@@ -67,9 +69,10 @@ export const changeMembers = route({
     "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters.",
   allows: "admin",
   problems,
+  query: queryWith(groupQuery),
   body: membersInput,
   responses,
-  handle: async ({ body, visit }) => change(await visit(), body),
+  handle: async ({ query, body, visit }) => change(await reachGroup(await visit(), query.group), body),
 });
 
 /** `DELETE …/clusters/{cluster}/members/{id}`. */
@@ -79,10 +82,10 @@ export const removeMember = route({
   allows: "admin",
   problems,
   params: z.object({ id: nodeId }),
-  query: queryWith({ expected_index: naturalParameter().optional().describe(expectedIndex) }),
+  query: queryWith({ ...groupQuery, expected_index: naturalParameter().optional().describe(expectedIndex) }),
   responses,
-  handle: async ({ params: { id }, query: { expected_index }, visit }) =>
-    change(await visit(), { add: [], remove: [id], expected_index }),
+  handle: async ({ params: { id }, query: { group, expected_index }, visit }) =>
+    change(await reachGroup(await visit(), group), { add: [], remove: [id], expected_index }),
 });
 
 /** The pause between two attempts to change the members, ms. */

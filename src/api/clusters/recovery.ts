@@ -1,9 +1,9 @@
-import { nodeId, nodeIds } from "../../http/parameters.ts";
+import { groupQuery, nodeId, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { json, route } from "../../routing/api-route.ts";
+import { json, queryWith, route } from "../../routing/api-route.ts";
 import { limitReached, withLimit } from "../../routing/attempts.ts";
 import { leaveSigns, survey } from "../../routing/bootstrap.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
@@ -12,6 +12,7 @@ import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import type { Failure, RecoverRefused } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { reachGroup } from "./surveys.ts";
 
 /** During a change of members, a cluster has both its old and its new members. */
 const membersMax = 2 * NODES_MAX;
@@ -46,6 +47,7 @@ export const recoverMember = route({
     "Only after a majority was lost for good. Makes the member the only voter, with the entries that it holds. Entries that it lacks are lost, acknowledged or not. Members that were given up and come back stop for good as soon as they reach this one. What they acknowledge until then is lost. The request needs no majority. For a cluster other than `main`, `main` must serve, because it has the list of clusters.",
   allows: "admin",
   problems: [
+    "group-not-found",
     "node-not-found",
     "unavailable",
     "recovery-has-leader",
@@ -53,6 +55,7 @@ export const recoverMember = route({
     "recovery-half-snapshot",
   ],
   params: z.object({ id: nodeId }),
+  query: queryWith(groupQuery),
   body: recoveryInput,
   responses: {
     200: json(
@@ -60,8 +63,8 @@ export const recoverMember = route({
       recoveryOutput,
     ),
   },
-  async handle({ c, api, params, body, visit }) {
-    const at = await visit();
+  async handle({ c, api, params, query, body, visit }) {
+    const at = await reachGroup(await visit(), query.group);
     const node = await findNode(at, params.id);
     const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
     if (answer.kind === "failure") throw failureProblem(node, answer);

@@ -1,73 +1,105 @@
+import { groupQuery } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
+import { groupIdOf } from "../../log/slot.ts";
 import { partOf } from "../../raft/configuration.ts";
-import { json, route } from "../../routing/api-route.ts";
-import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
-import type { Cluster } from "../../routing/cluster.ts";
+import { json, queryWith, route } from "../../routing/api-route.ts";
+import { membersFound, type Survey } from "../../routing/bootstrap.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
 import type { NodeAddress } from "../../transport/calls.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
 import type { PeerStatus, Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { reachGroup, type Surveyed, surveyGroup, surveyGroups } from "./surveys.ts";
 
 /** How long the answer about subscriptions may take, ms. */
 const subscriptionsMsMax = 2_000;
 
-/** Asks all members. Throws the problem `cluster-not-found` if all answer that they belong to no cluster. */
-async function statusOf(at: Visit): Promise<z.infer<typeof statusOutput>> {
+type StatusOutput = z.infer<typeof statusOutput>;
+
+/**
+ * Asks all members of the group with this id, or else of all groups. Throws the problems `group-not-found` and
+ * `cluster-not-found`.
+ */
+async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput> {
   const { api, call, cluster } = at;
-  const [seen, delays] = await Promise.all([
-    surveyCluster(at),
+  const [surveyed, delays] = await Promise.all([
+    id === undefined ? surveyGroups(at) : surveyOnly(at, id),
     delaysIn(call.env.DELIVERERS, cluster, Math.min(subscriptionsMsMax, leftMs(at))),
   ]);
+  const [shown] = surveyed;
+  const { statuses, leader } = shown.seen;
+  const limit = surveyed.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
   // Deleted nodes refuse to answer, and this isolate may not know of the deletion.
-  if (seen.statuses.length === 0 && seen.limit === undefined) await api.directory.confirm(call, cluster.name);
-  const { statuses, leader, configuration, configurationIndex } = seen;
+  if (statuses.length === 0 && limit === undefined) await api.directory.confirm(call, cluster.name);
+  assertBootstrapped(surveyed);
   const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
+  const { configuration, members, ...state } = stateOf(shown);
   return {
     name: cluster.name,
+    ...(api.roster.exact(cluster).groups > 1 && { group: groupIdOf(shown.group.name) }),
+    ...state,
+    ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
+    stopped_subscriptions: Object.keys(delays?.stopped.longest ?? {}),
+    follows_writers: leader?.followsWriters ?? false,
+    last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
+    configuration,
+    members,
+    ...(surveyed.length > 1 && { groups: surveyed.map(summaryOf) }),
+  };
+}
+
+async function surveyOnly(at: Visit, id: string): Promise<readonly [Surveyed]> {
+  const there = await reachGroup(at, id);
+  return [{ group: there.cluster, seen: await surveyGroup(there) }];
+}
+
+function stateOf(surveyed: Surveyed): Omit<GroupOutput, "id"> {
+  const { statuses, leader, configuration, configurationIndex } = surveyed.seen;
+  return {
     leader: leader?.identity.id ?? null,
     term: Math.max(0, ...statuses.map(({ currentTerm }) => currentTerm)),
     commit_index: Math.max(0, ...statuses.map(({ commitIndex }) => commitIndex)),
     asleep:
       leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
     storage_full: leader?.measures?.storageIsFull ?? false,
-    ...(seen.limit && { account_limit: describeLimit(seen.limit, Date.now()) }),
-    stopped_subscriptions: Object.keys(delays?.stopped.longest ?? {}),
-    follows_writers: leader?.followsWriters ?? false,
-    last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration: configuration && configurationOf({ configuration, configurationIndex }),
-    members: membersSeen(seen, cluster),
+    members: membersSeen(surveyed),
   };
 }
 
-/**
- * Asks the members for their status until the call's time is over. It begins with the members that this isolate knows.
- * If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics would
- * say "no leader" until the next append.
- */
-export async function surveyCluster({ api, call, cluster }: Visit): Promise<Survey> {
-  const { roster, router, world } = api;
-  const seen = await survey(call.nodes, roster.present(cluster).members, call.deadline - world.now());
-  const members = membersFound(seen, cluster);
-  const sleepers = members.filter(({ id }) =>
-    seen.statuses.some(({ identity, asleep }) => asleep && identity.id === id),
-  );
-  const [first] = sleepers;
-  // No deadline: a leader that hangs may have used up the time of this call.
-  if (seen.leader === null && first !== undefined && sleepers.length > members.length / 2)
-    await router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, cluster, first);
-  return seen;
+/** The facts of a member that can show trouble. The summary of a group has only these. */
+const signs = [
+  "error",
+  "clock",
+  "lag",
+  "storage_bytes",
+  "storage_limit_bytes",
+  "storage_exhausted",
+  "damaged_rows",
+  "corrupt_entries",
+  "archive_failing",
+] as const;
+
+function summaryOf(surveyed: Surveyed): GroupOutput {
+  const { members, ...others } = stateOf(surveyed);
+  const brief = members.map(({ id, region, part, state, ...facts }) => ({
+    ...{ id, region, part, state },
+    ...Object.fromEntries(signs.map((name) => [name, facts[name]])),
+  }));
+  return { id: groupIdOf(surveyed.group.name), ...others, members: brief };
 }
 
-/** The state of each member. Throws the problem `cluster-not-found` if all answered that they belong to no cluster. */
-export function membersSeen(seen: Survey, cluster: Cluster): Member[] {
-  if ([...seen.found.values()].every((answer) => answer === "absent")) {
-    throw new Problem("cluster-not-found", `The cluster ${cluster.name} is not bootstrapped yet.`);
-  }
-  return membersFound(seen, cluster).map((member) => memberOf(member, seen));
+/** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster. */
+export function assertBootstrapped(surveyed: readonly [Surveyed, ...Surveyed[]]): void {
+  if (surveyed.every(({ seen }) => [...seen.found.values()].every((answer) => answer === "absent")))
+    throw new Problem("cluster-not-found", `The cluster ${surveyed[0].group.name} is not bootstrapped yet.`);
 }
+
+/** The state of each member. */
+export const membersSeen = ({ group, seen }: Surveyed): Member[] =>
+  membersFound(seen, group).map((member) => memberOf(member, seen));
 
 function memberOf({ id, region }: NodeAddress, { found, errors, leader, configuration }: Survey): Member {
   const part = configuration === null ? "voter" : partOf(configuration, id);
@@ -237,9 +269,9 @@ const memberOutput = z
 
 export type Member = z.infer<typeof memberOutput>;
 
-export const statusOutput = z
+const groupOutput = z
   .object({
-    name: z.string().describe("The cluster's name."),
+    id: z.string().describe("The group's id."),
     leader: z.int().nullable().describe("The node that leads in the newest term, if one reports that."),
     term: z.int().describe("The newest term that a node knows."),
     commit_index: z.int().describe("The highest commit index that a node knows."),
@@ -247,6 +279,23 @@ export const statusOutput = z
     storage_full: z
       .boolean()
       .describe("The leader refuses records and logs, because a member has no room for them."),
+    configuration: configurationOutput
+      .or(z.null())
+      .describe("The newest known configuration; null if no node can be reached."),
+    members: z.array(memberOutput).describe("Its members, with only the facts that can show trouble."),
+  })
+  .openapi("GroupSummary");
+
+type GroupOutput = z.infer<typeof groupOutput>;
+
+export const statusOutput = z
+  .object({
+    name: z.string().describe("The cluster's name."),
+    group: z
+      .string()
+      .optional()
+      .describe("Only with several groups: the group whose nodes this status shows."),
+    ...groupOutput.omit({ id: true, configuration: true, members: true }).shape,
     account_limit: z
       .object({
         name: z.enum(accountLimits).describe("`spending`, or a daily limit of the free plan."),
@@ -260,9 +309,7 @@ export const statusOutput = z
       .describe(
         "Subscriptions that have failed too often: only new records wake them. At most ten are named.",
       ),
-    configuration: configurationOutput
-      .or(z.null())
-      .describe("The newest known configuration; null if no node can be reached."),
+    configuration: groupOutput.shape.configuration,
     follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
     last_transfer: z
       .object({
@@ -275,6 +322,10 @@ export const statusOutput = z
       .nullable()
       .describe("The last transfer of leadership that a running node remembers. It may have failed."),
     members: z.array(memberOutput).describe("The state of each member."),
+    groups: z
+      .array(groupOutput)
+      .optional()
+      .describe("Only with several groups, and if the request names none: a summary of each group."),
   })
   .openapi("ClusterStatus", {
     example: {
@@ -289,6 +340,14 @@ export const statusOutput = z
 export const clusterStatus = route({
   summary: "The status of a cluster",
   allows: "read",
+  problems: ["group-not-found"],
+  query: queryWith({
+    group: groupQuery.group.unwrap().optional().openapi({
+      description:
+        "Only for a cluster with several groups: show only the group with this id. Without it, the status shows the first group, and a summary of each group.",
+      example: "8",
+    }),
+  }),
   responses: { 200: json("Its status.", statusOutput) },
-  handle: async ({ c, visit }) => c.json(await statusOf(await visit())),
+  handle: async ({ c, query, visit }) => c.json(await statusOf(await visit(), query.group)),
 });

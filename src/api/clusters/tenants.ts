@@ -1,9 +1,11 @@
 import { authorize } from "../../http/auth/auth.ts";
 import { limitsIn, limitsJson } from "../../http/auth/claims.ts";
 import { cursorOf, cursorOutput, listQuery, logPrefix } from "../../http/parameters.ts";
+import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";
+import { groupIdOf } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import {
@@ -11,6 +13,7 @@ import {
   askGroup,
   carryOut,
   type Freshness,
+  inEachGroup,
   newest,
   notOlderThan,
   type Visit,
@@ -18,7 +21,7 @@ import {
 import { ownersIn } from "../../transport/deliverer.ts";
 import type { UsageQuery } from "../../transport/protocol.ts";
 import type { TenantMeasures } from "../../transport/status.ts";
-import { surveyCluster } from "./status.ts";
+import { countGroups, surveyGroups } from "./surveys.ts";
 
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
@@ -116,20 +119,42 @@ export const getTenant = route({
 export const limitTenant = route({
   summary: "Set the limits of a tenant",
   description:
-    "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already.",
+    "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already. If the cluster has several groups, each one stores the limits and keeps to them alone. After a failure, send the same request again.",
   allows: "admin",
-  problems: ["storage-full"],
+  problems: ["storage-full", "cluster-incomplete"],
   params: tenantParams,
   body: limitsJson,
   responses: { 200: json("Its limits now.", limitsJson) },
-  async handle({ c, params: { prefix: key }, body, visit }) {
-    const at = await visit();
-    await carryOut(at, createCommand(TENANTS_LOG));
-    const value = encodeLimits(limitsIn(body));
-    await carryOut(at, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+  async handle({ c, params: { prefix }, body, visit }) {
+    await storeLimits(await visit(), prefix, encodeLimits(limitsIn(body)));
     return c.json(body);
   },
 });
+
+/** Stores a tenant's limits in every group. A group that fails does not keep the others from storing them. */
+async function storeLimits(at: Visit, key: string, value: Uint8Array): Promise<void> {
+  // Otherwise a new isolate asks the first group first, which takes all the time if that group has no leader.
+  if (at.cluster.groups > 1) await countGroups(at);
+  const results = await inEachGroup(at, async (group) => {
+    try {
+      await carryOut(group, createCommand(TENANTS_LOG));
+      await carryOut(group, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+      return [];
+    } catch (problem) {
+      if (!(problem instanceof Problem)) throw problem;
+      return [{ id: groupIdOf(group.cluster.name), problem }];
+    }
+  });
+  const failed = results.flat();
+  const problem = failed[0]?.problem;
+  if (problem === undefined) return;
+  if (results.length === 1) throw problem;
+  // These two problems speak of one write, but other groups may have stored the limits.
+  const kind = ["no-leader", "outcome-unknown"].includes(problem.kind) ? "cluster-incomplete" : problem.kind;
+  const ids = failed.map(({ id }) => id).join(", ");
+  const detail = `${problem.message} These groups may still have the old limits: ${ids}. Send the same request again.`;
+  throw new Problem(kind, detail, problem.options);
+}
 
 /** What the objects of a cluster have seen of its tenants. */
 interface Seen {
@@ -140,11 +165,12 @@ interface Seen {
 /** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's share. */
 async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
   const deadline = api.world.now() + seenMs;
-  const [survey, owners] = await Promise.all([
-    asksMembers ? surveyCluster({ api, call: { ...call, deadline }, cluster }) : null,
+  const [surveyed, owners] = await Promise.all([
+    asksMembers ? surveyGroups({ api, call: { ...call, deadline }, cluster }) : [],
     ownersIn(call.env.DELIVERERS, cluster, seenMs),
   ]);
-  return { measures: survey?.statuses.flatMap(({ measures }) => measures?.tenants ?? []) ?? [], owners };
+  const statuses = surveyed.flatMap(({ seen }) => seen.statuses);
+  return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };
 }
 
 function tenantOf(held: Holdings, { measures, owners }: Seen): TenantOutput {
@@ -169,7 +195,10 @@ export function withSubscriptions(held: Holdings, owners: Seen["owners"]): Omit<
 /** What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this prefix. */
 type Holdings = Omit<TenantOutput, "subscriptions" | "activity">;
 
-/** How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. */
+/**
+ * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough
+ * for one call for each tenant of a page in each of 16 groups.
+ */
 const partsMax = 400;
 
 /** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
@@ -177,20 +206,34 @@ export function holdingsOf(at: Visit, prefixes: readonly string[], fresh: Freshn
   return Promise.all(prefixes.map((prefix) => counted(at, prefix, partsMax / prefixes.length, fresh)));
 }
 
+/** The limits are those of the first group: all groups have the same. */
 async function counted(at: Visit, prefix: string, parts: number, fresh: Freshness): Promise<Holdings> {
   const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
   const { result, index } = await ask(at, first, fresh);
   const [document] = result.kind === "documents" ? result.documents : [];
   const { appendsPerSecond, ...others } = document?.key === prefix ? decodeLimits(document.value) : noLimits;
   const limits = { appends_per_second: appendsPerSecond, ...others };
-  let [logs, bytes] = [0, 0];
+  const share = Math.floor(parts / at.api.roster.exact(at.cluster).groups);
+  // An index means something only in its own group.
+  const used = await inEachGroup(at, (group) =>
+    usedIn(group, prefix, share, group.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),
+  );
+  const sum = (name: "logs" | "bytes"): number => used.reduce((total, one) => total + one[name], 0);
+  const complete = used.every((one) => one.complete);
+  return { prefix, limits, logs: sum("logs"), bytes: sum("bytes"), complete };
+}
+
+/** What the logs with a prefix hold in one group, counted in at most `parts` calls. */
+async function usedIn(group: Visit, prefix: string, parts: number, first: Freshness) {
+  let [logs, bytes, fresh] = [0, 0, first];
   let after: string | null = "";
   for (let part = 0; part < parts && after !== null; part += 1) {
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const { result: usage } = await askGroup(at, query, notOlderThan(index));
+    const { result: usage, index } = await askGroup(group, query, fresh);
     logs += usage.logs;
     bytes += usage.bytes;
     after = usage.next;
+    if (fresh.consistency !== "local") fresh = notOlderThan(index);
   }
-  return { prefix, limits, logs, bytes, complete: after === null };
+  return { logs, bytes, complete: after === null };
 }

@@ -10,7 +10,7 @@ import type { NodeId } from "../../raft/types.ts";
 import { json, route } from "../../routing/api-route.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import type { Api } from "../../routing/visit.ts";
-import { surveyCluster } from "../clusters/status.ts";
+import { surveyGroups } from "../clusters/surveys.ts";
 
 /** The version of package.json. A test compares them. */
 const version = "1.0.0-rc.1";
@@ -42,7 +42,7 @@ const readiness = new WeakMap<Api, { readonly isReady: boolean; readonly until: 
 export const readyz = route({
   summary: "Whether a leader serves in `main`",
   description:
-    "Needs no token, wakes no node and creates nothing: it is not ready before `main` is bootstrapped. An answer may be some seconds old.",
+    "Needs no token, wakes no node and creates nothing: it is not ready before `main` is bootstrapped. If `main` has several groups, each needs a leader. An answer may be some seconds old.",
   responses: { 200: json("A majority of the voters knows the leader.", healthOutput) },
   async handle({ c, api, visit }) {
     const now = api.world.now();
@@ -50,7 +50,8 @@ export const readyz = route({
     if (last === undefined || now >= last.until) {
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
-      const isReady = hasLeader(await surveyCluster(await visit(readyTimeoutMs)));
+      const surveyed = await surveyGroups(await visit(readyTimeoutMs));
+      const isReady = surveyed.every(({ seen }) => hasLeader(seen));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
       readiness.set(api, last);
     }

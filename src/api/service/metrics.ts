@@ -2,13 +2,14 @@ import { logName, logPrefix, naturalParameter } from "../../http/parameters.ts";
 import { nullIfProblem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
+import { groupIdOf } from "../../log/slot.ts";
 import { route } from "../../routing/api-route.ts";
-import type { Survey } from "../../routing/bootstrap.ts";
 import type { Cluster } from "../../routing/cluster.ts";
 import { ask, askGroup, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
-import { membersSeen, surveyCluster } from "../clusters/status.ts";
+import { assertBootstrapped, membersSeen } from "../clusters/status.ts";
+import { type Surveyed, surveyGroups } from "../clusters/surveys.ts";
 import { holdingsOf, withSubscriptions } from "../clusters/tenants.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
@@ -58,14 +59,16 @@ export const metrics = route({
   async handle({ c, query, visit }) {
     const at = await visit();
     const { cluster } = at;
-    const nodes = nodesText(cluster, await surveyCluster(at));
+    const surveyed = await surveyGroups(at);
+    assertBootstrapped(surveyed);
+    const nodes = nodesText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates `main` if it does not exist.
     const later = await visit(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [delays, consumption, held] = await Promise.all([
       delaysIn(c.env.DELIVERERS, cluster, othersMs),
-      Promise.all(query.consumers.map((log) => consumersOf(later, log))).catch(nullIfProblem),
+      Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
       heldBy(later, query.tenants, othersMs).catch(nullIfProblem),
     ]);
     const whole = { cluster: cluster.name };
@@ -74,7 +77,7 @@ export const metrics = route({
       exposition(
         "timberline_consumer_",
         consumerMetrics,
-        consumption?.flat() ?? null,
+        consumption.flatMap((ofLog) => ofLog ?? []),
         ({ labels }) => labels,
       ),
       exposition("timberline_tenant_", tenantMetrics, held, ({ prefix }) => ({ ...whole, tenant: prefix })),
@@ -85,13 +88,16 @@ export const metrics = route({
 
 export const metricsInCluster = metrics;
 
-function nodesText(cluster: Cluster, seen: Survey): string {
-  const measured = membersSeen(seen, cluster).map((member) => {
-    const status = seen.found.get(member.id);
-    return { member, ...(typeof status === "object" && status.measures) };
-  });
-  return exposition("timberline_node_", nodeMetrics, measured, ({ member }) => ({
+function nodesText(cluster: Cluster, surveyed: readonly Surveyed[]): string {
+  const measured = surveyed.flatMap(({ group, seen }) =>
+    membersSeen({ group, seen }).map((member) => {
+      const status = seen.found.get(member.id);
+      return { group, member, ...(typeof status === "object" && status.measures) };
+    }),
+  );
+  return exposition("timberline_node_", nodeMetrics, measured, ({ group, member }) => ({
     cluster: cluster.name,
+    ...(surveyed.length > 1 && { group: groupIdOf(group.name) }),
     node: member.id,
     region: member.region,
   }));
@@ -135,8 +141,9 @@ async function consumersOf(at: Visit, log: string): Promise<readonly Consumption
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
   const { result } = await ask(at, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
+  const { group } = at.api.groups.holder(at.cluster, log);
   // The tail is read after the positions, so that no position is beyond it.
-  const { result: after } = await askGroup(at, { kind: "ends", names: [log] }, here);
+  const { result: after } = await askGroup({ ...at, cluster: group }, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
   return result.documents.map((document) => {
     const { position } = consumerIn(document);
