@@ -4,6 +4,7 @@ import type { Region } from "../client/cluster-status.ts";
 import { parseDuration } from "../client/options.ts";
 import type { Position } from "../client/reading.ts";
 import { instantOf } from "../http/instant.ts";
+import { groupCounts } from "../log/slot.ts";
 import { elsewhere, places } from "../wording/settings.ts";
 import { Failure } from "./failure.ts";
 
@@ -106,6 +107,21 @@ export const log = argument("<log>", "the name of the log");
 
 /** The option of a command that destroys something. */
 export const yes = option("-y, --yes", "do not ask");
+
+/** The option of a command about the nodes of one group. */
+export const groupOption = option("--group <ID>", "one of the cluster's groups, if it has several", groupId);
+
+function groupId(text: string): string {
+  if (/^[0-9a-f]$/.test(text)) return text;
+  throw new InvalidArgumentError("It is one of 0-9 and a-f, as `timberline groups` shows it.");
+}
+
+/** Reads a number of groups. */
+export function groupCount(text: string): (typeof groupCounts)[number] {
+  const groups = groupCounts.find((count) => String(count) === text);
+  if (groups !== undefined) return groups;
+  throw new InvalidArgumentError(`It is one of ${groupCounts.join(", ")}.`);
+}
 
 /** Options of every command. */
 export interface GlobalOptions {

@@ -11,7 +11,7 @@ import { dev, init } from "./commands/dev.ts";
 import { logs } from "./commands/logs.ts";
 import { members, recover, transfer } from "./commands/members.ts";
 import { read, tail } from "./commands/read.ts";
-import { doctor, status } from "./commands/status.ts";
+import { doctor, groups, status } from "./commands/status.ts";
 import { subscriptions } from "./commands/subscriptions.ts";
 import { tenants, token } from "./commands/tenants.ts";
 import { helpAdvice } from "./failure.ts";
@@ -33,6 +33,7 @@ const timberline = group("A replicated log on Cloudflare Durable Objects.", {
   bench,
   rehearse,
   clusters,
+  groups,
   members,
   transfer,
   recover,

@@ -2,6 +2,8 @@
 export interface ClusterStatus {
   /** The cluster's name. */
   readonly name: string;
+  /** Only with several groups: the group whose nodes this status shows. */
+  readonly group?: string | undefined;
   /** The node that leads in the newest term, if one reports that. */
   readonly leader: number | null;
   /** The newest term that a member knows. */
@@ -30,6 +32,20 @@ export interface ClusterStatus {
     readonly at: number;
   } | null;
   /** The state of each member. */
+  readonly members: readonly ClusterMember[];
+  /** Only with several groups, and if no group was named: a summary of each group. */
+  readonly groups?: readonly GroupSummary[] | undefined;
+}
+
+/** One of the Raft groups of a cluster. Each group has its own leader and its own nodes. */
+export interface GroupSummary
+  extends Pick<
+    ClusterStatus,
+    "leader" | "term" | "commitIndex" | "asleep" | "storageFull" | "configuration"
+  > {
+  /** The group's id, one of `0` to `9` and `a` to `f`. The first group is `0`. */
+  readonly id: string;
+  /** Its members, with only the facts that can show trouble. */
   readonly members: readonly ClusterMember[];
 }
 
@@ -109,6 +125,8 @@ export interface ClusterDescription {
   readonly name: string;
   /** The regions of its first nodes. Its status shows the present members. */
   readonly regions: readonly string[];
+  /** Only if it has several: how many Raft groups share its logs. */
+  readonly groups?: number | undefined;
   /** Only if it is deleted: when its nodes erase all that they hold, ms since the epoch. */
   readonly erasedAt?: number | undefined;
 }

@@ -38,6 +38,12 @@ export interface Recovered {
   readonly configuration: ClusterConfiguration;
 }
 
+/** The options of a request about the nodes of one group. */
+export interface InGroup extends Signalled {
+  /** Only for a cluster with several groups: the group's id, as the status lists it. @default the first group */
+  readonly group?: string | undefined;
+}
+
 /**
  * The nodes of one cluster. Every method throws `TimberlineError`. A change that may have happened throws `OutcomeUnknownError`.
  */
@@ -56,12 +62,14 @@ export class Cluster {
   /**
    * Creates the cluster, unless it exists.
    * @param options `regions`: where its 1, 3, 5 or 7 nodes live; by default the first regions of `main`. Three nodes survive the
-   * loss of one, and five the loss of two.
+   * loss of one, and five the loss of two. `groups`: how many Raft groups share its logs, by default 1. It can't be changed later.
    * @example await client.cluster("eu").create({ regions: ["weur", "eeur", "enam"] });
    */
-  create(options: Signalled & { readonly regions?: readonly Region[] } = {}): Promise<ClusterDescription> {
-    const { regions, signal } = options;
-    return this.#connection.ask("PUT", this.#path, { json: { regions }, signal, isRepeatable: true });
+  create(
+    options: Signalled & { readonly regions?: readonly Region[]; readonly groups?: 1 | 2 | 4 | 8 | 16 } = {},
+  ): Promise<ClusterDescription> {
+    const { regions, groups, signal } = options;
+    return this.#connection.ask("PUT", this.#path, { json: { regions, groups }, signal, isRepeatable: true });
   }
 
   /**
@@ -83,11 +91,16 @@ export class Cluster {
 
   /**
    * The state of the cluster and of each member. It does not wake the cluster.
-   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000
+   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000. `group`: only
+   * this group is asked. Without it, a cluster with several groups shows its first group, and a summary of each in `groups`.
    * @example const { leader, members } = await cluster.status();
    */
-  status({ timeoutMs, signal }: Signalled & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
-    return this.#connection.ask("GET", this.#path, { query: { timeout_ms: timeoutMs }, signal });
+  status({
+    timeoutMs,
+    group,
+    signal,
+  }: InGroup & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
+    return this.#connection.ask("GET", this.#path, { query: { timeout_ms: timeoutMs, group }, signal });
   }
 
   /**
@@ -127,19 +140,29 @@ export class Cluster {
    * Adds, removes or replaces members while the cluster serves. New members first receive the log.
    * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
-  changeMembers(change: MembersChange, { signal }: Signalled = {}): Promise<MembersChanged> {
+  changeMembers(change: MembersChange, { group, signal }: InGroup = {}): Promise<MembersChanged> {
     const json = { add: change.add, remove: change.remove, expected_index: change.expectedIndex };
     const isRepeatable = change.expectedIndex !== undefined;
-    return this.#connection.ask("POST", `${this.#path}/members`, { json, signal, isRepeatable });
+    return this.#connection.ask("POST", `${this.#path}/members`, {
+      query: { group },
+      json,
+      signal,
+      isRepeatable,
+    });
   }
 
   /**
    * Makes a member the leader. Nothing is lost; appends wait for a moment.
    * @example await cluster.transfer(2);
    */
-  transfer(node: number, { signal }: Signalled = {}): Promise<Leadership> {
+  transfer(node: number, { group, signal }: InGroup = {}): Promise<Leadership> {
     const path = `${this.#path}/leader`;
-    return this.#connection.ask("POST", path, { json: { node }, signal, isRepeatable: true });
+    return this.#connection.ask("POST", path, {
+      query: { group },
+      json: { node },
+      signal,
+      isRepeatable: true,
+    });
   }
 
   /**
@@ -151,11 +174,12 @@ export class Cluster {
    */
   recover(
     survivor: number,
-    options: Signalled & { readonly lost: readonly number[]; readonly acceptDataLoss: true },
+    options: InGroup & { readonly lost: readonly number[]; readonly acceptDataLoss: true },
   ): Promise<Recovered> {
-    const { lost, acceptDataLoss, signal } = options;
+    const { lost, acceptDataLoss, group, signal } = options;
     const json = { lost, accept_data_loss: acceptDataLoss };
-    return this.#connection.ask("POST", `${this.#path}/members/${survivor}/recover`, { json, signal });
+    const path = `${this.#path}/members/${survivor}/recover`;
+    return this.#connection.ask("POST", path, { query: { group }, json, signal });
   }
 }
 

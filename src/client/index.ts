@@ -6,6 +6,7 @@ export type { Appended, AppendOptions } from "./appending.ts";
 export type { Place } from "./backlog.ts";
 export type {
   Cluster,
+  InGroup,
   Leadership,
   Limits,
   MembersChange,
@@ -19,6 +20,7 @@ export type {
   ClusterDescription,
   ClusterMember,
   ClusterStatus,
+  GroupSummary,
   Region,
 } from "./cluster-status.ts";
 export type { LogRecord, RecordInput } from "./codec.ts";

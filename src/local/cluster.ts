@@ -48,7 +48,7 @@ interface LockedOptions extends Omit<ClusterOptions, "data"> {
  * does not start.
  */
 export async function startCluster(options: ClusterOptions): Promise<Runtime> {
-  const data = lockDataDirectory(resolve(options.data), options.nodes);
+  const data = lockDataDirectory(resolve(options.data), options.nodes, groupsAsked(options.vars));
   try {
     const started = await startLocked(options, data);
     return { ...started, stop: () => started.stop().finally(data.unlock) };
@@ -57,6 +57,10 @@ export async function startCluster(options: ClusterOptions): Promise<Runtime> {
     throw error;
   }
 }
+
+/** The number of groups that the variable `GROUPS` asks for, if it is set. */
+export const groupsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
+  Number(vars?.GROUPS) || undefined;
 
 /** Starts a cluster as `startCluster` does, and stops it when `use` ends or throws. */
 export async function withCluster(
@@ -80,7 +84,7 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     compatibilityDate,
     objects: { NODES: "TimberlineNode", DELIVERERS: "TimberlineDeliverer" },
     buckets: ["ARCHIVE"],
-    vars: variables(options, data.path),
+    vars: variables(options, data),
     data: data.path,
   });
   try {
@@ -95,22 +99,23 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
 }
 
 /** The variables of the Worker. Throws if a variable is not valid, because a node with such a variable just stays silent. */
-function variables(options: LockedOptions, data: string) {
+function variables(options: LockedOptions, { path, groups }: DataDirectory) {
   const vars = {
     REGIONS: REGIONS.slice(0, options.nodes).join(","),
+    GROUPS: String(groups),
     ELECTION_TIMEOUT_MS: String(ELECTION_TIMEOUT_MS),
     HEARTBEAT_MS: String(HEARTBEAT_MS),
     // The nodes, the Worker and the deliverer share one thread here.
     TENANT_SHARE: String(optionsFrom({}).tenantShare / (options.nodes + 2)),
     LOCAL: "on",
-    STORAGE_MAX_BYTES: String(storageShare(data, options.nodes)),
+    STORAGE_MAX_BYTES: String(storageShare(path, options.nodes * groups)),
     ...options.vars,
   };
   optionsFrom(vars);
   return vars;
 }
 
-/** Bootstraps the cluster, unless it exists and a leader serves. */
+/** Bootstraps the cluster, unless it exists and a leader serves in each group. */
 async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
   const patienceMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
   const headers = bearer(vars.ADMIN_TOKEN);

@@ -6,6 +6,8 @@ import type { DatabaseSync } from "node:sqlite";
 interface Manifest {
   /** The number of nodes; null if no cluster was created yet. */
   readonly nodes: number | null;
+  /** The number of groups, if there are several. */
+  readonly groups?: number;
   /** The process that uses the directory, or used it last. */
   readonly pid: number;
   /** Where that process serves the cluster; null: it does not serve now. */
@@ -17,8 +19,10 @@ export interface DataDirectory {
   readonly path: string;
   /** Whether it holds no cluster yet. */
   readonly isNew: boolean;
+  /** The nodes of each group. */
   readonly nodes: number;
-  /** Notes that its cluster serves at this address. From then on, its number of nodes is fixed. */
+  readonly groups: number;
+  /** Notes that its cluster serves at this address. From then on, its numbers of nodes and groups are fixed. */
   keep(url: string): void;
   unlock(): void;
 }
@@ -26,8 +30,9 @@ export interface DataDirectory {
 /**
  * Locks a data directory for this process, and creates it if it is missing. Throws if another process has the lock, or if the
  * directory holds a cluster of another size. `wanted` is the number of nodes; null: the stored number, or 3 for a new directory.
+ * `wantedGroups` counts only for a new directory.
  */
-export function lockDataDirectory(directory: string, wanted: number | null): DataDirectory {
+export function lockDataDirectory(directory: string, wanted: number | null, wantedGroups = 1): DataDirectory {
   makeDirectory(directory);
   const file = join(directory, "cluster.json");
   const manifest = readJson<Manifest>(file);
@@ -45,14 +50,21 @@ export function lockDataDirectory(directory: string, wanted: number | null): Dat
         `start it with --nodes ${nodesBefore}, or use another --data directory`,
     );
   }
+  const groups = nodesBefore === null ? wantedGroups : (manifest?.groups ?? 1);
   let kept = nodesBefore;
   const note = (url: string | null): void =>
-    replaceJson(file, { nodes: kept, pid: process.pid, url } satisfies Manifest);
+    replaceJson(file, {
+      nodes: kept,
+      ...(groups > 1 && { groups }),
+      pid: process.pid,
+      url,
+    } satisfies Manifest);
   note(null);
   return {
     path: directory,
     isNew: nodesBefore === null,
     nodes,
+    groups,
     keep(url) {
       kept = nodes;
       note(url);

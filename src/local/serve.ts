@@ -4,7 +4,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import getPort from "get-port";
 import { asksForToken } from "../http/auth/asks-for-token.ts";
-import { startLocked } from "./cluster.ts";
+import { count } from "../wording/text.ts";
+import { groupsAsked, startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";
 import { bearer, currentLeader } from "./requests.ts";
 
@@ -30,17 +31,23 @@ interface ServeOptions {
 export async function serve(options: ServeOptions): Promise<void> {
   const signal = interruption();
   const path = resolve(options.data);
+  const groups = groupsAsked(options.vars);
   // This comes first: if the cluster already runs, the error must say that, and not complain about the port.
-  const data = lockDataDirectory(path, options.nodes);
+  const data = lockDataDirectory(path, options.nodes, groups);
   try {
+    if (groups !== undefined && groups !== data.groups)
+      throw new Error(
+        `${path} holds a cluster of ${count(data.groups, "group")}, not ${groups}: start it with --groups ${data.groups}, or use another --data directory`,
+      );
     const port = await choosePort(options.port);
-    const which = data.isNew ? `a new cluster of ${data.nodes} nodes` : "the cluster";
+    const each = data.groups === 1 ? "" : `${data.groups} groups of `;
+    const which = data.isNew ? `a new cluster of ${each}${data.nodes} nodes` : "the cluster";
     console.log(`Starting ${which} in ${options.data}`);
     const vars = { ...options.vars, ...(options.makesToken ? { ADMIN_TOKEN: adminToken(path) } : {}) };
     console.log(modeOf(vars));
     const cluster = await startLocked({ nodes: data.nodes, vars, port, signal, onLate }, data);
     try {
-      console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, options));
+      console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, data.groups, options));
       if (!signal.aborted) await once(signal, "abort");
     } finally {
       await cluster.stop();
@@ -95,15 +102,22 @@ async function choosePort(wanted: number | null): Promise<number> {
   return port;
 }
 
-async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
+async function welcome(
+  url: string,
+  token: string | undefined,
+  groups: number,
+  { isTarget }: ServeOptions,
+): Promise<string> {
   const { leader, term } = await currentLeader(url, bearer(token));
+  const led =
+    groups === 1 ? `led by node ${leader} in term ${term}` : `with a leader in each of ${groups} groups`;
   const lines = [
     ...(isTarget(url) ? [] : [`export TIMBERLINE_URL=${url}`]),
     ...(token === undefined ? [] : ["export TIMBERLINE_TOKEN=…   # the admin token"]),
     "echo 'first light' | npx timberline append hello",
     "npx timberline tail hello -f",
   ];
-  return `Ready at ${url}, led by node ${leader} in term ${term}
+  return `Ready at ${url}, ${led}
 
 Append a record, and follow the log, in another terminal:
 

@@ -1,4 +1,9 @@
-import type { ClusterConfiguration, ClusterMember, ClusterStatus } from "../client/cluster-status.ts";
+import type {
+  ClusterConfiguration,
+  ClusterMember,
+  ClusterStatus,
+  GroupSummary,
+} from "../client/cluster-status.ts";
 import { count, visible } from "./text.ts";
 
 /** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
@@ -20,30 +25,71 @@ const fullShareSpread = 0.03;
 /** More elections in a minute than this get a warning. */
 const electionsMax = 3;
 
-/** The most important thing to know about a cluster. `elections`: how many the last minute had, if that is known. */
+/** The nodes of one group. A status has them too. */
+type Group = Omit<GroupSummary, "id">;
+
+/**
+ * The most important thing to know about a cluster. `elections`: how many the last minute had, if that is known. They count for
+ * the group whose nodes the status shows.
+ */
 export function healthOf(status: ClusterStatus, elections = 0): Health {
-  const { accountLimit, members } = status;
+  const { accountLimit, stoppedSubscriptions, group: shown = "0" } = status;
   if (accountLimit !== undefined)
     return {
       level: "down",
       text: `${accountLimit.detail} No node is lost, and the cluster goes on by itself then.`,
     };
-  const { level, text } = verdict(status, elections);
+  const { level, text } =
+    worstIn(status, (group) => troubleOf(group, group.id === shown ? elections : 0)) ??
+    (stoppedSubscriptions.length > 0
+      ? { level: "warning", text: `It serves. ${stoppedText(stoppedSubscriptions)}` }
+      : { level: "well", text: wellText(status) });
+  const members = groupsIn(status).flatMap((group) => group.members);
   const error = members.find((member) => member.error !== undefined)?.error;
   return { level, text: error === undefined ? text : `${text} (${visible(error)})` };
 }
 
-function verdict(status: ClusterStatus, elections: number): Health {
+/** The groups that a status reports on: all groups, or the only one that it shows. */
+export function groupsIn(status: ClusterStatus): readonly GroupSummary[] {
+  const { group: id = "0", leader, term, commitIndex, asleep, storageFull, configuration, members } = status;
+  return status.groups ?? [{ id, leader, term, commitIndex, asleep, storageFull, configuration, members }];
+}
+
+/**
+ * The worst trouble that `find` sees in any group; null: it sees none. If the cluster has several groups, the text names those
+ * with trouble, and its commands get `--group`.
+ */
+export function worstIn(status: ClusterStatus, find: (group: GroupSummary) => Health | null): Health | null {
+  const found = groupsIn(status).flatMap((group) => {
+    const trouble = find(group);
+    return trouble === null ? [] : { id: group.id, ...trouble };
+  });
+  const worst = found.find(({ level }) => level === "down") ?? found[0];
+  if (worst === undefined) return null;
+  const { level, text } = worst;
+  if (status.group === undefined) return { level, text };
+  const alike = found.filter((other) => other.text === text);
+  const others = found.filter((other) => other.text !== text);
+  const own = text
+    .replaceAll("he cluster", "he group")
+    .replaceAll(/`timberline (members|transfer)[^`]*/g, `$& --group ${alike.length === 1 ? worst.id : "ID"}`);
+  const more = others.length === 0 ? "" : ` There is other trouble in group${idsOf(others)}.`;
+  return { level, text: `Group${idsOf(alike)}: ${own}${more}` };
+}
+
+/** What follows the word "group": ` 8`, or `s 4 and 8`. */
+const idsOf = (groups: readonly { readonly id: string }[]): string =>
+  `${groups.length === 1 ? "" : "s"} ${new Intl.ListFormat("en").format(groups.map(({ id }) => id))}`;
+
+/** What is wrong with the nodes of one group; null: nothing. */
+export function troubleOf(group: Group, elections = 0): Health | null {
   return (
-    stopped(status) ??
-    exhausted(status) ??
-    (status.storageFull ? fullHealth(status) : null) ??
+    stopped(group) ??
+    exhausted(group) ??
+    (group.storageFull ? fullHealth(group) : null) ??
     (elections > electionsMax ? unsteady(elections) : null) ??
-    (status.leader === null ? electing : null) ??
-    weakened(status) ??
-    (status.stoppedSubscriptions.length > 0
-      ? { level: "warning", text: `It serves. ${stoppedText(status.stoppedSubscriptions)}` }
-      : { level: "well", text: wellText(status) })
+    (group.leader === null ? electing : null) ??
+    weakened(group)
   );
 }
 
@@ -57,7 +103,7 @@ const electing: Health = {
   text: "There is no leader now: the nodes elect one. Look again in a few seconds.",
 };
 
-function exhausted({ members, leader }: ClusterStatus): Health | null {
+function exhausted({ members, leader }: Group): Health | null {
   const full = members.filter(({ storageExhausted }) => storageExhausted);
   if (full.length === 0) return null;
   const cause = `Cloudflare has no more storage for ${named(full)}: the free plan ends at 1 GB for a node and 5 GB for the account.`;
@@ -68,7 +114,7 @@ function exhausted({ members, leader }: ClusterStatus): Health | null {
   return { level: "down", text: `${cause} ${step}` };
 }
 
-function fullHealth({ members }: ClusterStatus): Health {
+function fullHealth({ members }: Group): Health {
   const most = Math.max(...members.map((member) => storageShare(member) ?? 0));
   const full = members.filter((member) => (storageShare(member) ?? 0) >= most - fullShareSpread);
   const text = `The storage of ${named(full)} is full, so the cluster refuses records and new logs, and serves all else. Delete or trim logs.`;
@@ -80,9 +126,11 @@ function unsteady(elections: number): Health {
   return { level: "warning", text };
 }
 
-/** Whether too few nodes answer to elect a leader and to append. */
-export function lacksMajority({ configuration, members }: ClusterStatus): boolean {
-  return configuration === null || silentMajority(configuration, members) !== null;
+/** Whether too few nodes answer to elect a leader and to append, in any group of the status. */
+export function lacksMajority(status: ClusterStatus): boolean {
+  return groupsIn(status).some(
+    ({ configuration, members }) => configuration === null || silentMajority(configuration, members) !== null,
+  );
 }
 
 /** How many more of these voters may fail, after `added` new voters have joined. Voters that don't answer have failed already. */
@@ -105,7 +153,7 @@ function silentMajority(
   return null;
 }
 
-function stopped({ configuration, leader, members }: ClusterStatus): Health | null {
+function stopped({ configuration, leader, members }: Group): Health | null {
   if (configuration === null)
     return {
       level: "down",
@@ -134,7 +182,7 @@ function wayBack(silent: readonly ClusterMember[], needed: number): string {
   return `The storage of ${named(silent.filter(hasLostStorage))} is lost, so waiting does not help: ${recover}.`;
 }
 
-function weakened({ configuration, members }: ClusterStatus): Health | null {
+function weakened({ configuration, members }: Group): Health | null {
   const empty = members.filter(hasLostStorage);
   const missing = members.filter((member) => !isThere(member));
   const behind = members.filter(({ lag = 0 }) => lag > lagMax);
@@ -166,10 +214,32 @@ function weakened({ configuration, members }: ClusterStatus): Health | null {
   return text === undefined ? null : { level: "warning", text };
 }
 
-function wellText({ leader, configuration, asleep }: ClusterStatus): string {
-  const spare = count(configuration?.faultTolerance ?? 0, "node");
-  const sleeps = asleep ? " It sleeps until the next request." : "";
-  return `All is well: node ${leader} leads, and ${spare} may fail.${sleeps}`;
+function wellText(status: ClusterStatus): string {
+  const groups = groupsIn(status);
+  const spare = count(
+    Math.min(...groups.map(({ configuration }) => configuration?.faultTolerance ?? 0)),
+    "node",
+  );
+  const sleeps = groups.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
+  const leads = groups.length === 1 ? `node ${status.leader} leads` : "each group has a leader";
+  return `All is well: ${leads}, and ${spare} may fail${groups.length === 1 ? "" : " in each"}.${sleeps}`;
+}
+
+/** The columns in which the command line and the page show a group. */
+export function groupFacts(group: GroupSummary) {
+  const { leader, asleep, members } = group;
+  const shares = members.flatMap((member) => storageShare(member) ?? []);
+  const level = troubleOf(group)?.level ?? "well";
+  const leading = members.find(({ id }) => id === leader);
+  const listed = (some: readonly ClusterMember[]): string =>
+    some.map(({ id, region }) => `${id} (${region})`).join(", ");
+  return {
+    level,
+    leader: leading === undefined ? "none" : listed([leading]),
+    state: { well: asleep ? "asleep" : "awake", warning: "needs attention", down: "can't append" }[level],
+    storage: shares.length === 0 ? "" : `${Math.round(Math.max(...shares) * 100)} %`,
+    silent: listed(members.filter((member) => !isThere(member))),
+  };
 }
 
 function nearlyFull(members: readonly ClusterMember[]): readonly ClusterMember[] {

@@ -145,3 +145,21 @@ test("the advice for an outage names the stored log, because a live one replaces
     expect(text).not.toContain("wrangler tail");
   }
 });
+
+describe("the health of a cluster with several groups", () => {
+  const ofGroups = (...all: readonly ClusterStatus[]): ClusterStatus =>
+    status(three, { group: "0", groups: all.map((one, at) => ({ ...one, id: "048c".charAt(at) })) });
+  const well = status(three);
+  const weak = status([member(1), member(2), member(3, lost)]);
+  const down = status([member(1), member(2, lost), member(3, lost)]);
+
+  test.each([
+    ["well", /^All is well: each group has a leader, and 1 node may fail in each\.$/, ofGroups(well, well)],
+    ["warning", /^Group 4: It serves, .*`timberline members replace 3 --group 4`\.$/, ofGroups(well, weak)],
+    ["warning", /^Groups 0 and 8: It serves, .* --group ID`\.$/, ofGroups(weak, well, weak, well)],
+    ["down", /^Group c: Only 1 of 3 .* other trouble in group 4\.$/, ofGroups(well, weak, well, down)],
+  ])("is %s, and names only the groups with trouble: %s", (level, text, whole) => {
+    expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
+    expect(lacksMajority(whole)).toBe(level === "down");
+  });
+});

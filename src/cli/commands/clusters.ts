@@ -5,6 +5,7 @@ import {
   command,
   globalOptions,
   group,
+  groupCount,
   option,
   region,
   regionHelp,
@@ -22,13 +23,18 @@ export const clusters = group("List, create and delete clusters. Each has its ow
     takes: { deleted: option("--deleted", "only deleted ones that can still be taken back") },
     async run({ deleted = false }) {
       const clusters = await connect().timberline.clusters({ deleted });
-      const rows = clusters.map(({ name, regions, erasedAt }) => [
+      const hasGroups = clusters.some(({ groups }) => groups !== undefined);
+      const rows = clusters.map(({ name, regions, groups = 1, erasedAt }) => [
         name,
         regions.join(" "),
+        ...(hasGroups ? [groups] : []),
         ...(erasedAt === undefined ? [] : [time(erasedAt)]),
       ]);
       await answer(clusters, () =>
-        table(["name", "regions at first", ...(deleted ? ["erased at"] : [])], rows),
+        table(
+          ["name", "regions at first", ...(hasGroups ? ["groups"] : []), ...(deleted ? ["erased at"] : [])],
+          rows,
+        ),
       );
     },
   }),
@@ -40,12 +46,19 @@ export const clusters = group("List, create and delete clusters. Each has its ow
     takes: {
       name: argument("<name>", "the name of the new cluster: a-z, 0-9 and -, at most 63 characters"),
       regions: argument("[regions...]", "where its 1, 3, 5 or 7 nodes live; by default as in main", region),
+      groups: option(
+        "--groups <N>",
+        "how many Raft groups share its logs: 1, 2, 4, 8 or 16. It can't be changed later (default: 1)",
+        groupCount,
+      ),
     },
-    async run({ name, regions }) {
-      const options = regions.length === 0 ? {} : { regions };
+    async run({ name, regions, groups }) {
+      const options = { ...(regions.length > 0 && { regions }), ...(groups && { groups }) };
       const made = await connect().timberline.cluster(name).create(options);
       say(misplacedText(made.regions));
-      await answer(made, () => `${name} runs in ${made.regions.join(", ")}. Use it with --cluster ${name}.`);
+      const where =
+        made.regions.join(", ") + (made.groups === undefined ? "" : `, with ${made.groups} groups`);
+      await answer(made, () => `${name} runs in ${where}. Use it with --cluster ${name}.`);
     },
   }),
 

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../http/auth/asks-for-token.ts";
 import { variableNames } from "../../local/manifest.ts";
-import { argument, command, name, option, whole } from "../command.ts";
+import { argument, command, groupCount, name, option, whole } from "../command.ts";
 import { localData, targetOf } from "../connect.ts";
 import { misuse } from "../failure.ts";
 import { answer, quoted, say } from "../output.ts";
@@ -20,6 +20,11 @@ export const dev = command({
     ),
     data: option("--data <DIR>", "the directory of the cluster's state", name, localData),
     nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["3", "5"]),
+    groups: option(
+      "--groups <N>",
+      "how many Raft groups share the logs, at the first start: 1, 2, 4, 8 or 16 (default: 1)",
+      groupCount,
+    ),
     auth: option(
       "--auth",
       "ask for a token, as in production; the first start makes one that may do everything",
@@ -30,7 +35,8 @@ export const dev = command({
       variable,
     ),
   },
-  async run({ port = null, data, nodes, auth = false, vars = {} }) {
+  async run({ port = null, data, nodes, groups, auth = false, vars: given = {} }) {
+    const vars: Vars = { ...given, ...(groups && { GROUPS: String(groups) }) };
     if (auth && vars.ADMIN_TOKEN !== undefined)
       throw misuse("--auth creates an ADMIN_TOKEN: use only one of the two.");
     if (!auth && asksForToken(vars) && !vars.ADMIN_TOKEN)
@@ -63,6 +69,8 @@ function variable(text: string, others: Vars = {}): Vars {
     );
   const value = given ?? process.env[name];
   if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
+  // The data directory keeps this number, so a wrong one must not get there.
+  if (name === "GROUPS") groupCount(value);
   return { ...others, [name]: value };
 }
 

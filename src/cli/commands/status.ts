@@ -1,13 +1,21 @@
 import { setTimeout } from "node:timers/promises";
-import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
+import type { ClusterMember, ClusterStatus, GroupSummary } from "../../client/cluster-status.ts";
 import { isProblem } from "../../client/errors.ts";
 import { unreachable, workerLimitIn } from "../../client/failure.ts";
 import type { SubscriptionListed } from "../../client/subscription.ts";
 import { manifest } from "../../local/manifest.ts";
-import { type Health, healthOf, stoppedText, storageShare } from "../../wording/health.ts";
+import {
+  groupFacts,
+  groupsIn,
+  type Health,
+  healthOf,
+  stoppedText,
+  storageShare,
+  worstIn,
+} from "../../wording/health.ts";
 import { elsewhere, misplacedText, permissionsText, signedPermissions } from "../../wording/settings.ts";
 import { span } from "../../wording/text.ts";
-import { command, globalOptions, option } from "../command.ts";
+import { command, globalOptions, groupOption, option } from "../command.ts";
 import { type Client, connect } from "../connect.ts";
 import { exitCodes, Failure, sentenceOf } from "../failure.ts";
 import { answer, styled, table } from "../output.ts";
@@ -20,13 +28,14 @@ const colours = { well: "green", warning: "yellow", down: "red" } as const;
 export const status = command({
   about: "Show the nodes of a cluster, and what needs attention.",
   example: "--watch",
-  takes: { watch: option("-w, --watch", "show it again each second") },
-  async run({ watch }) {
+  takes: { watch: option("-w, --watch", "show it again each second"), group: groupOption },
+  async run({ watch, group }) {
     const cluster = connect().timberline.cluster();
     let before: { readonly index: number; readonly at: number } | null = null;
     for (;;) {
-      const status = await cluster.status();
-      const now = { index: status.commitIndex, at: performance.now() };
+      const status = await cluster.status({ group });
+      const index = groupsIn(status).reduce((sum, { commitIndex }) => sum + commitIndex, 0);
+      const now = { index, at: performance.now() };
       const rate = before && Math.round(((now.index - before.index) * 1_000) / (now.at - before.at));
       if (watch && process.stdout.isTTY && !globalOptions.json) console.clear();
       await answer(status, () => statusText(status, rate));
@@ -37,10 +46,29 @@ export const status = command({
   },
 });
 
+export const groups = command({
+  about: "List the Raft groups of a cluster. Each has its own leader and nodes, and a share of the logs.",
+  async run() {
+    await answer(groupsIn(await connect().timberline.cluster().status()), groupsText);
+  },
+});
+
+function groupsText(groups: readonly GroupSummary[]): string {
+  const rows = groups.map((group) => {
+    const { level, leader, state, storage, silent } = groupFacts(group);
+    return [group.id, leader, group.term, styled(colours[level], state), storage, silent];
+  });
+  return table(["group", "leader", "term", "state", "storage", "nodes down"], rows);
+}
+
 /** A status for people. `rate`: committed batches a second. */
 function statusText(status: ClusterStatus, rate: number | null): string {
   const { level, text } = healthOf(status);
   const speed = rate === null ? "" : `  ${rate} batches/s`;
+  const headline = (what: string): string =>
+    `${styled("bold", status.name)}  ${what}${speed}  ${styled(colours[level], text)}\n\n`;
+  if (status.groups !== undefined)
+    return `${headline(`${status.groups.length} groups`)}${groupsText(status.groups)}\n\n\`timberline status --group ID\` shows the nodes of a group.`;
   const rows = status.members.map((member) => [
     member.id,
     member.region,
@@ -50,7 +78,8 @@ function statusText(status: ClusterStatus, rate: number | null): string {
     storageOf(member),
   ]);
   const head = ["node", "region", "role", "last entry", "lag", "storage"];
-  return `${styled("bold", status.name)}  term ${status.term}${speed}  ${styled(colours[level], text)}\n\n${table(head, rows)}`;
+  const group = status.group === undefined ? "" : `group ${status.group}  `;
+  return headline(`${group}term ${status.term}`) + table(head, rows);
 }
 
 function storageOf(member: ClusterMember): string {
@@ -139,17 +168,19 @@ function clockCheck(aheadMs: number): Check {
   return warning("clock", text);
 }
 
-/** Checks the leader's clock. It decides all times in logs, and when leases and logs end. */
-function* leaderClockCheck({ leader, members }: ClusterStatus, now: number): Generator<Check> {
-  const { clock } = members.find(({ id }) => id === leader) ?? {};
-  if (clock === undefined) return;
-  const aheadMs = clock - now;
-  const isRight = Math.abs(aheadMs) <= clockMsMax;
+/** Checks the clocks of the leaders. A leader's clock decides all times in its logs, and when leases and logs end. */
+function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check> {
+  const clockOf = ({ leader, members }: GroupSummary) => members.find(({ id }) => id === leader)?.clock;
+  if (groupsIn(status).every((group) => clockOf(group) === undefined)) return;
+  const wrong = worstIn(status, (group) => wrongClock((clockOf(group) ?? now) - now));
+  yield { ...well("leader", "The leader's clock agrees with this machine's."), ...wrong };
+}
+
+function wrongClock(aheadMs: number): Health | null {
+  if (Math.abs(aheadMs) <= clockMsMax) return null;
   const way = aheadMs > 0 ? "ahead of" : "behind";
-  const text = isRight
-    ? "The leader's clock agrees with this machine's."
-    : `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. If this one is right, logs get wrong times, and leases and logs end at the wrong time: let another node lead (\`timberline transfer\`).`;
-  yield { what: "leader", level: isRight ? "well" : "warning", text };
+  const text = `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. If this one is right, logs get wrong times, and leases and logs end at the wrong time: let another node lead (\`timberline transfer\`).`;
+  return { level: "warning", text };
 }
 
 /** Checks the token and the nodes. If the nodes don't serve, it asks only for the status, which needs no leader and is quick. */
@@ -196,16 +227,22 @@ function wakeCheck(subscriptions: readonly SubscriptionListed[]): Check {
 }
 
 /** Checks the regions. Two nodes in one region may fail together. */
-function regionCheck({ members }: ClusterStatus): Check {
+function regionCheck(status: ClusterStatus): Check {
+  const regions = new Set(groupsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
+  const spread = status.groups === undefined ? "one node in each" : "no group has two nodes in one of them";
+  return { ...well("regions", `${[...regions].join(", ")}: ${spread}.`), ...worstIn(status, wrongRegions) };
+}
+
+function wrongRegions({ members }: GroupSummary): Health | null {
   const regions = members.map(({ region }) => region);
   const twice = regions.find((region, at) => regions.indexOf(region) !== at);
   const misplaced = members.find(({ region }) => region in elsewhere);
   if (misplaced !== undefined) {
     const text = `${misplacedText(regions)} Choose its place yourself: \`timberline members replace ${misplaced.id} REGION\`.`;
-    return warning("regions", text);
+    return { level: "warning", text };
   }
-  if (twice === undefined) return well("regions", `${regions.join(", ")}: one node in each.`);
+  if (twice === undefined) return null;
   const { id } = members[regions.lastIndexOf(twice)] ?? {};
   const text = `Several nodes are in ${twice}, and may fail together. Move one: \`timberline members replace ${id} REGION\`.`;
-  return warning("regions", text);
+  return { level: "warning", text };
 }

@@ -1,0 +1,61 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Program } from "../../cli/program.ts";
+import type { Harness } from "../harness.ts";
+import { fourGroups, stop } from "./four-groups.ts";
+
+vi.setConfig({ testTimeout: 60_000 });
+
+/** The command line, with fake nodes behind its address. They fail on demand, and cost less than twelve real ones. */
+async function programFor(api: Harness): Promise<Program> {
+  const server = createServer(async (request, response) => {
+    const init = { body: (await text(request)) || null, headers: { "Content-Type": "application/json" } };
+    const answer = await api.request(request.method ?? "", request.url ?? "", init);
+    response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(await answer.text());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  return new Program(tmpdir(), { TIMBERLINE_URL: `http://127.0.0.1:${port}`, NO_COLOR: "1" });
+}
+
+test("the command line names the group with trouble, and recovers only a group that is named", async () => {
+  const api = await fourGroups();
+  const program = await programFor(api);
+  stop(api, "main~8", 1, 3);
+  const { stdout } = await program.run("status");
+  expect(stdout).toMatch(/^main {2}4 groups {2}Group 8: Only 1 of 3 nodes answers/);
+  expect(stdout).toMatch(/^8 +none +1 +can't append +1 \(wnam\), 3 \(weur\)/m);
+  expect((await program.run("doctor")).stdout).toMatch(/wrong +nodes +Group 8: Only 1 of 3/);
+  const recover = (...more: readonly string[]) => program.run("recover", "--confirm", "main", ...more);
+  expect(await recover()).toMatchObject({ code: 2, stderr: expect.stringContaining("--group: 0, 4, 8, c") });
+  expect((await recover("--group", "8")).stdout).toContain("members add REGION REGION --group 8");
+  const groups = (await program.run("groups", "--json")).stdout.trimEnd().split("\n");
+  expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, 2, 1].map((leader) => ({ leader })));
+});
+
+test("`members move` replaces a region in all groups, and a second run does what the first could not", async () => {
+  const api = await fourGroups();
+  const program = await programFor(api);
+  for (const group of ["main", "main~4", "main~8", "main~c"]) api.nodes.down.add(`${group}/3`);
+  api.nodes.membership.refusals.push("change-under-way");
+  const first = await program.run("members", "move", "weur", "eeur");
+  expect(first).toMatchObject({ code: 1, stderr: expect.stringContaining("Run the same command again") });
+  expect(first.stdout.match(/^Group \w: The voters are 1, 2, 4 now/gm)).toHaveLength(3);
+  const second = await program.run("members", "move", "weur", "eeur");
+  expect(second).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Group \w: [^\n]*\n$/) });
+  const members = ["wnam", "enam", "eeur"].map((region) => ({ region }));
+  expect((await api.send("GET", "/v1/clusters/main")).json.groups).toMatchObject(Array(4).fill({ members }));
+});
+
+test("`clusters create --groups` makes a cluster with that many groups", async () => {
+  const program = await programFor(await fourGroups());
+  expect((await program.run("clusters", "create", "eu", "--groups", "2")).stdout).toContain("with 2 groups");
+  expect((await program.run("status", "--cluster", "eu", "--group", "8")).stdout).toMatch(
+    /^eu {2}group 8 {2}term 1/,
+  );
+});

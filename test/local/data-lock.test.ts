@@ -1,0 +1,17 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { lockDataDirectory } from "../../src/local/data-lock.ts";
+
+test("a data directory keeps the number of groups with which it first served", () => {
+  const directory = mkdtempSync(join(tmpdir(), "timberline-groups-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const start = (groups: number | undefined, serves: boolean): number => {
+    const data = lockDataDirectory(directory, null, groups);
+    if (serves) data.keep("http://127.0.0.1:8787");
+    data.unlock();
+    return data.groups;
+  };
+  expect([start(8, false), start(4, true), start(undefined, true), start(2, true)]).toEqual([8, 4, 4, 4]);
+});
