@@ -54,3 +54,10 @@ test.each([
   const before = member(1, { up: 1, ...appends(4, 0, 0) });
   expect(shown("Time", before, member(1, { up: 1, ...counts }))).toEqual(times);
 });
+
+test("a reading has only the nodes of its group", () => {
+  const inGroup = (id: string, requests: number): string =>
+    member(1, { up: 1, requests }).replaceAll(",node=", `,group="${id}",node=`);
+  const text = inGroup("0", 3) + inGroup("8", 5);
+  expect(["0", "8"].map((id) => new Reading(text, id).sum("requests", "1"))).toEqual([3, 5]);
+});

@@ -24,7 +24,7 @@ export function changesBetween(before: ClusterStatus, after: ClusterStatus): rea
     // If the leader does not answer, it is not known whether the cluster sleeps.
     ...(before.asleep === after.asleep || before.leader === null || after.leader === null
       ? []
-      : [after.asleep ? "The cluster fell asleep." : "The cluster woke up."]),
+      : [`${subjectOf(after)} ${after.asleep ? "fell asleep" : "woke up"}.`]),
   ];
 }
 
@@ -45,10 +45,12 @@ function changesOf(before: ClusterMember | undefined, after: ClusterMember): rea
 }
 
 function leadershipChange(before: ClusterStatus, after: ClusterStatus): readonly string[] {
-  if (after.leader === null) return before.leader === null ? [] : ["The cluster has no leader."];
+  if (after.leader === null) return before.leader === null ? [] : [`${subjectOf(after)} has no leader.`];
   if (after.leader === before.leader && after.term === before.term) return [];
   const isAgain = after.leader === before.leader;
   return [`Node ${after.leader} ${isAgain ? "leads again" : "leads now"}, in term ${after.term}.`];
 }
+
+const subjectOf = ({ group }: ClusterStatus): string => (group === undefined ? "The cluster" : "The group");
 
 const named = ({ id, region }: ClusterMember): string => `Node ${id} (${region})`;

@@ -1,7 +1,10 @@
-import type { ClusterStatus } from "../../client/cluster-status.ts";
-import { useClusterNow, Verdict } from "../cluster-now.tsx";
-import { historyHook, type Look } from "../hooks.ts";
-import { clockOf, Fact, Failure, Time } from "../widgets.tsx";
+import type { ClusterStatus, GroupSummary } from "../../client/cluster-status.ts";
+import { groupFacts } from "../../wording/health.ts";
+import { GroupChoice, nodeMs, useClusterNow, Verdict } from "../cluster-now.tsx";
+import { type Asked, historyHook, type Look, useAnswer } from "../hooks.ts";
+import { watchMs } from "../paces.ts";
+import { useSession } from "../session.ts";
+import { type Column, clockOf, Fact, Failure, Table, Time } from "../widgets.tsx";
 import { changesBetween, withElections } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
 import { Members, withPaces } from "./members.tsx";
@@ -18,20 +21,34 @@ const useChanges = historyHook(withChanges);
 const useElections = historyHook(withElections);
 const usePaces = historyHook(withPaces);
 
-/** The nodes of the cluster, and what happens to them. */
+/** The nodes of the cluster, and what happens to them. Of several groups it shows a summary, and the nodes of the chosen group. */
 export function ClusterView() {
-  const { value: status, error } = useClusterNow();
-  const changes = useChanges(status);
-  const elections = useElections(status);
-  const paces = usePaces(status);
+  const { value: whole, error, group } = useClusterNow();
+  const chosen = useGroupStatus();
+  const { value: status } = chosen;
+  const changes = useChanges(status, group);
+  const elections = useElections(status, group);
+  const paces = usePaces(status, group);
+  const add = status && <AddMember status={status} />;
   return (
     <>
       <div class="row">
-        <h1 class="grow">Cluster {status?.name}</h1>
-        {status && <AddMember status={status} />}
+        <h1 class="grow">Cluster {whole?.name}</h1>
+        {whole?.groups === undefined && add}
       </div>
-      <Failure of={error} />
+      <Failure of={error ?? chosen.error} />
       <Verdict elections={elections.length} />
+      {whole?.groups && (
+        <>
+          <h2>{whole.groups.length} groups</h2>
+          <Table columns={groupColumns} rows={whole.groups} by="id" />
+          <div class="row">
+            <h2 class="grow">The nodes of group {group}</h2>
+            <GroupChoice />
+            {add}
+          </div>
+        </>
+      )}
       {status && (
         <>
           <div class="overview">
@@ -44,6 +61,37 @@ export function ClusterView() {
     </>
   );
 }
+
+/** The status of the chosen group. The cluster's status shows the first group, so only another group needs a request. */
+function useGroupStatus(): Partial<Asked<ClusterStatus | undefined>> {
+  const { client } = useSession();
+  const { value: whole, group } = useClusterNow();
+  const { value, error } = useAnswer(
+    async (signal) =>
+      group === "0" ? undefined : client.cluster().status({ group, timeoutMs: nodeMs, signal }),
+    group,
+    group === "0" ? undefined : watchMs.nodes,
+  );
+  if (group === "0") return { value: whole };
+  // The answer about the group that was chosen before must not be shown, or acted on.
+  return { value: value?.group === group ? value : undefined, error };
+}
+
+const stateClasses = { well: "well", warning: "warning", down: "bad" } as const;
+
+const groupColumns: readonly Column<GroupSummary>[] = [
+  { title: "Group", isHeader: true, cell: ({ id }) => id },
+  { title: "Leader", class: "head", cell: (group) => groupFacts(group).leader },
+  {
+    title: "State",
+    cell(group) {
+      const { level, state } = groupFacts(group);
+      return <span class={stateClasses[level]}>{state}</span>;
+    },
+  },
+  { title: "Nodes down", cell: (group) => groupFacts(group).silent },
+  { title: "Storage", class: "number", cell: (group) => groupFacts(group).storage },
+];
 
 function withChanges(
   changes: readonly Change[],

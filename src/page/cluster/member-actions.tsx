@@ -23,7 +23,7 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
     name: "Make leader",
     says: `Node ${id} (${region}) becomes the leader. Nothing is lost; appends wait for a moment.`,
     isDisabled: state !== "started" || role === "leader" || part !== "voter",
-    run: () => client.cluster().transfer(id),
+    run: () => client.cluster().transfer(id, { group: status.group }),
   };
   const replace = {
     name: "Replace",
@@ -60,10 +60,10 @@ export function AddMember({ status }: ChangeProps) {
 }
 
 /** Changes the members, but only if the configuration is still the one that the person has seen. */
-function useChange({ configuration }: ClusterStatus): (change: MembersChange) => Promise<unknown> {
+function useChange({ configuration, group }: ClusterStatus): (change: MembersChange) => Promise<unknown> {
   const cluster = useSession().client.cluster();
   const expected = configuration === null ? {} : { expectedIndex: configuration.index };
-  return (change) => cluster.changeMembers({ ...change, ...expected });
+  return (change) => cluster.changeMembers({ ...change, ...expected }, { group });
 }
 
 function toleranceWith(staying: readonly ClusterMember[], added = 0): string {

@@ -97,14 +97,17 @@ interface Line {
   readonly value: number;
 }
 
-/** One answer of `GET /metrics`. */
+/** What one answer of `GET /metrics` says about the nodes of one group. */
 export class Reading {
+  readonly group: string;
   readonly #lines: ReadonlyMap<string, readonly Line[]>;
 
   /** `text` is in the format of Prometheus. The labels of Timberline need no escapes. */
-  constructor(text: string) {
-    const lines = Array.from(
-      text.matchAll(/^timberline_node_(\w+)\{(.*\bnode="(\d+)".*)\} (\S+)$/gm),
+  constructor(text: string, group = "0") {
+    this.group = group;
+    const samples = [...text.matchAll(/^timberline_node_(\w+)\{(.*\bnode="(\d+)".*)\} (\S+)$/gm)];
+    const own = samples.filter(([line]) => (/\bgroup="(\w)"/.exec(line)?.[1] ?? "0") === group);
+    const lines = own.map(
       ([, name = "", labels = "", node = "", value]): Line => ({
         name,
         node,

@@ -1,3 +1,4 @@
+import { GroupChoice, useClusterNow } from "../cluster-now.tsx";
 import { historyHook, type Look, useAnswer } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { Failure } from "../widgets.tsx";
@@ -9,18 +10,22 @@ const useSamples = historyHook(withSample);
 /** How often the nodes are asked for their numbers, ms. Asking wakes no node. */
 const everyMs = 1_000;
 
-/** The work of the cluster, as it happens. */
+/** The work of the cluster, as it happens. Of several groups it shows the chosen one. */
 export function Rates() {
   const { client } = useSession();
+  const { group } = useClusterNow();
   const { value: reading, error } = useAnswer(
-    async (signal) => new Reading(await client.cluster().metrics({ signal })),
-    client,
+    async (signal) => new Reading(await client.cluster().metrics({ signal }), group),
+    group,
     everyMs,
   );
-  const samples = useSamples(reading);
+  const samples = useSamples(reading?.group === group ? reading : undefined, group);
   return (
     <>
-      <h1>Rates</h1>
+      <div class="row">
+        <h1 class="grow">Rates</h1>
+        <GroupChoice />
+      </div>
       <Failure of={error} />
       <p class="soft">
         The last five minutes, while this view was open. A line has a gap where its node did not answer.{" "}
@@ -29,7 +34,7 @@ export function Rates() {
       <div class="charts">
         {measures.map(({ name }, index) => (
           <Chart
-            key={name}
+            key={`${group} ${name}`}
             name={name}
             points={samples.map(({ at, values }) => ({ at, values: values[index] ?? {} }))}
           />
