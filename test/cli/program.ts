@@ -1,9 +1,9 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 
 /** The program's file. */
-export const entry = fileURLToPath(new URL("../../src/cli/cli.ts", import.meta.url));
+export const entry = join(import.meta.dirname, "../../src/cli/cli.ts");
 
 type Variables = Readonly<Record<string, string>>;
 
