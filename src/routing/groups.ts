@@ -16,8 +16,7 @@ import type { Call } from "./world.ts";
 export type LogQuery = Extract<Query, { readonly name: string }>;
 
 /** The answer of the log's own group, with that group and the node that gave it. */
-export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<Q>, Moved>> {
-  readonly group: Cluster;
+export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<Q>, Moved>>, Holder {
   readonly node: NodeId;
 }
 
@@ -46,7 +45,7 @@ export class Groups {
     this.#roster = roster;
   }
 
-  /** The holder of a name. It is right once a request about that log was answered. A system log is in the given group. */
+  /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given group. */
   holder(cluster: Cluster, name: string): Holder {
     const groups = this.#roster.groups(cluster);
     if (groups === null || groups.length === 1 || systemLogs.includes(name))
@@ -64,10 +63,14 @@ export class Groups {
   /** Sends a command to the leader of its log's group. A new fork is made in the group of its source. Throws as `Router.command`. */
   async command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
     const send = () =>
-      this.#follow(call, cluster, command.name, (at, group) => this.#router.command(at, group, command));
+      this.#follow(call, cluster, command.name, (at, { group }) => this.#router.command(at, group, command));
+    const source = sourceOf(command);
+    if (source === undefined) return send();
+    // A fork always asks the group of its name, so that it writes an alias again that a forced recovery has lost.
+    this.#aliases.delete(keyOf(this.#roster.groups(cluster) ?? [], command.name));
     const outcome = await send();
-    const source = refusalIn(outcome)?.reason === "source-not-found" ? sourceOf(command) : undefined;
-    if (source === undefined || this.#roster.groups(cluster)?.length === 1) return outcome;
+    const isAlone = this.#roster.groups(cluster)?.length === 1;
+    if (isAlone || refusalIn(outcome)?.reason !== "source-not-found") return outcome;
     const refusal = await this.#joinSource(call, cluster, command.name, source);
     return refusal === null ? send() : { kind: "refused", refusal };
   }
@@ -80,9 +83,9 @@ export class Groups {
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
     const ask = (request: () => QueryRequest<Q>) =>
-      this.#follow(call, cluster, name, async (at, group) => ({
-        ...(await this.#router.query(at, group, request)),
-        group,
+      this.#follow(call, cluster, name, async (at, holder) => ({
+        ...(await this.#router.query(at, holder.group, request)),
+        ...holder,
       }));
     const answer = await ask(build);
     const { kind }: QueryResult = answer.result;
@@ -100,14 +103,14 @@ export class Groups {
     call: Call,
     cluster: Cluster,
     name: string,
-    send: (call: Call, group: Cluster) => Promise<A>,
+    send: (call: Call, holder: Holder) => Promise<A>,
   ): Promise<A> {
     for (;;) {
       const { group, alias } = this.holder(cluster, name);
       try {
         const answer = await send(
           alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } },
-          group,
+          { group, alias },
         );
         const slot = aliasIn(answer);
         if (slot === null) return answer;
@@ -126,11 +129,11 @@ export class Groups {
   async #joinSource(call: Call, cluster: Cluster, name: string, source: string): Promise<Refusal | null> {
     const query = { kind: "describe", name: source } as const;
     const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-    const { result } = await this.query(call, cluster, source, () => request);
+    const { result, alias: sourceAlias } = await this.query(call, cluster, source, () => request);
     if (result.kind !== "description")
       return { reason: result.kind === "log-gone" ? "source-gone" : "source-not-found" };
     // A plain log that has a former fork's name is not at its own slot.
-    const slot = this.holder(cluster, source).alias ?? slotOf(source);
+    const slot = sourceAlias ?? slotOf(source);
     const groups = this.#roster.groups(cluster) ?? [];
     const isJoined = (): boolean => this.holder(cluster, name).group === groupAt(groups, slot);
     if (isJoined()) return null;

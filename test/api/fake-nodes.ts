@@ -192,6 +192,11 @@ export class FakeNodes implements Nodes {
     this.#nodes.delete(name);
   }
 
+  /** A group loses all its entries, as in the worst forced recovery. */
+  loseEntries(group: string): void {
+    this.#logs.delete(group);
+  }
+
   /** All but the last entry is compacted, and dead rows are removed. */
   compact(cluster: string): void {
     const storage = this.#log(cluster);

@@ -1,6 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import type { Env } from "../../src/http/env.ts";
 import { groupNameAt, SLOTS, slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
+import { mainCluster } from "../../src/routing/cluster.ts";
+import { createApi } from "../../src/routing/visit.ts";
 import { Harness, problem, type Vars } from "../api/harness.ts";
 
 const eight: Vars = { LOCAL: "on", GROUPS: "8" };
@@ -211,6 +215,39 @@ describe("a fork whose name belongs to another group", () => {
       }),
       { numRuns: 40 },
     );
+  });
+
+  test("gets its alias back after a forced recovery, also from an isolate that remembers it", async () => {
+    const api = await withRecord(a);
+    await fork(api, b, a);
+    await api.appendRecords(b, { data: "own" });
+    api.nodes.loseEntries(homeOf(b));
+    expect(await api.sibling().read(b)).toMatchObject(problem(404, "log-not-found"));
+    expect((await api.send("GET", `/v1/logs?prefix=${b}`)).json.logs).toMatchObject([{ name: b }]);
+    expect((await fork(api, b, a)).status).toBe(200);
+    expect(await dataOf(api.sibling(), b)).toEqual(["first", "own"]);
+  });
+
+  test("goes to the group of its source, even if the isolate forgets the source's alias meanwhile", async () => {
+    const api = await withRecord(a);
+    await fork(api, b, a);
+    const { nodes } = api;
+    const { groups } = createApi({
+      nodes: () => nodes,
+      now: () => 0,
+      random: () => 0,
+      sleep: async () => {},
+    });
+    const call = { env: eight as Env, nodes, deadline: 10_000, beganAt: null, place: null };
+    const main = mainCluster(call.env);
+    const ask = nodes.ask.bind(nodes);
+    nodes.ask = (address, request, options) => {
+      if (request.kind === "query" && request.slot !== undefined)
+        for (let at = 0; at < 10_000; at += 1) groups.learn(main, `other${at}`, 0);
+      return ask(address, request, options);
+    };
+    const command = { ...createCommand(c), fork: { sourceName: b, anchor: null, at: null, subOffset: 0 } };
+    expect(await groups.command(call, main, command)).toMatchObject({ kind: "created" });
   });
 
   test("is found by a local read of its maker, although a node may not know the alias yet", async () => {

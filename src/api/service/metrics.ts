@@ -139,9 +139,8 @@ const consumerMetrics: readonly Metric<Consumption>[] = [
 
 async function consumersOf(at: Visit, log: string): Promise<readonly Consumption[]> {
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
-  const { result } = await ask(at, { kind: "documents", name: log, ...page }, here);
+  const { result, group } = await ask(at, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
-  const { group } = at.api.groups.holder(at.cluster, log);
   // The tail is read after the positions, so that no position is beyond it.
   const { result: after } = await askGroup({ ...at, cluster: group }, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
