@@ -147,9 +147,12 @@ export class Router {
 
   /** Waits between two attempts. `main` is created at first use. If a node is lost, the others may still serve. */
   async #pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
-    if (clusterNameOf(cluster.name) !== MAIN || !attempts.takeBootstrap()) return attempts.pause(isNamed);
+    // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
+    const isOfMain = clusterNameOf(cluster.name) === MAIN;
+    const mayCreate = cluster.name === MAIN || (isOfMain && this.#roster.groups(cluster) !== null);
+    if (!mayCreate || !attempts.takeBootstrap()) return attempts.pause(isNamed);
     try {
-      await bootstrap(call.nodes, cluster, attempts.leftMs());
+      await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs());
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       const { cause } = error;

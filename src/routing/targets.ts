@@ -1,4 +1,5 @@
 import { MAIN } from "../http/scope.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import { type ConfigurationMark, compareMarks } from "../raft/configuration.ts";
 import { toIndex } from "../raft/types.ts";
 import type { NodeAddress } from "../transport/calls.ts";
@@ -140,7 +141,7 @@ export class Roster {
 
   /** All groups of a cluster. Null: no node of `main` has answered yet. The catalogue has the number for the other clusters. */
   groups(cluster: Cluster): readonly Cluster[] | null {
-    if (cluster.name !== MAIN) this.learnGroups(cluster, cluster.groups);
+    if (clusterNameOf(cluster.name) !== MAIN) this.learnGroups(cluster, cluster.groups);
     return this.#groups.get(cluster.name) ?? null;
   }
 

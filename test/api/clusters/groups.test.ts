@@ -87,6 +87,16 @@ describe("the status", () => {
   });
 });
 
+test("a request for a group that only a wrong GROUPS has makes no such group, so no log can go there", async () => {
+  const api = await fourGroups();
+  stop(api, "main", 1, 2, 3);
+  const wrong = configured(api, "16");
+  await wrong.sendJson("POST", `${cluster}/leader?group=1`, { node: 2 });
+  expect(await api.nodes.status({ cluster: "main~1", id: 1, region: "wnam" })).toBeNull();
+  api.nodes.down.clear();
+  expect(idsIn(await wrong.send("GET", cluster))).toEqual(ids);
+});
+
 test("leadership, members and a crash concern only the group that is named", async () => {
   const api = await fourGroups();
   await api.sibling().sendJson("POST", `${cluster}/leader?group=4`, { node: 2 });
