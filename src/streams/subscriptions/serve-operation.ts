@@ -107,7 +107,10 @@ export class Operations {
   #markGroups(tenant: string): Promise<void> {
     const { backing, pace } = this.#parts;
     if (backing.groups > 1) pace.charge(tenant, (backing.groups - 1) * costMs.request);
-    return Store.markGroups(backing);
+    // If there are subscriptions already, a forced recovery has lost the marker. The group has reported nothing since.
+    return Store.markGroups(backing, () => {
+      for (const { id } of this.#registry.all()) this.#lookSoon(id);
+    });
   }
 
   async #quotasOf({ prefix, limits }: Creation): Promise<readonly Quota[]> {

@@ -40,12 +40,15 @@ export class Store {
 
   /**
    * Stores a marker in each later group that has none. A leader reports changes only if its own group has a subscription or a
-   * marker (`Notifier`). Markers are never removed: a late removal could silence a group for a new subscription. Throws as `put`.
+   * marker (`Notifier`). Markers are never removed: a late removal could silence a group for a new subscription. `onMarked` is
+   * called for each new marker. Throws as `put`.
    */
-  static async markGroups(backing: Backing): Promise<void> {
+  static async markGroups(backing: Backing, onMarked: () => void): Promise<void> {
     const stores = Array.from({ length: backing.groups - 1 }, (_, at) => new Store(backing, at + 1));
     await Promise.all(
-      stores.map((store) => store.#put({ kind: "document", name: SUBSCRIPTIONS_LOG, ...marker })),
+      stores.map(async (store) => {
+        if ((await store.#put({ kind: "document", name: SUBSCRIPTIONS_LOG, ...marker })) !== null) onMarked();
+      }),
     );
   }
 

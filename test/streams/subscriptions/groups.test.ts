@@ -96,6 +96,19 @@ test("no subscription is stored until all later groups have a marker", async () 
   expect(await Promise.all([1, 2, 3].map(isMarked))).toEqual([true, true, true]);
 });
 
+test("a new subscription restores a marker that a forced recovery has lost, and unreported records then wake", async () => {
+  await stage.put("sub", pull);
+  await stage.pass(60_000);
+  nodes.loseEntries("main~c");
+  await stage.appendSilently(d);
+  expect(await isMarked(3)).toBe(false);
+  await stage.put("other", { ...pull, pattern: "nothing/*" });
+  await stage.operate({ kind: "delete", id: "other" });
+  expect(await isMarked(3)).toBe(true);
+  await stage.pass(5_000);
+  expect(await stage.stored("sub")).toMatchObject({ generation: 1, wake: { stream: d } });
+});
+
 test("other groups are asked only for a missing name, and so a fork is found beside its source", async () => {
   await stage.append(b);
   expect(
