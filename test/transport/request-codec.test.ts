@@ -22,8 +22,8 @@ describe("a call and its reply", () => {
 
   test("of a later version may have more members and fields", () => {
     expect(decodeCall(pack([{ ...call, later: 1 }, "later"]))).toMatchObject(call);
-    const reply = decodeReply(request, pack([{ ...answer, later: 1 }, members, 5, "later"]));
-    expect(reply).toMatchObject({ answer, members, arrivedAt: 5 });
+    const reply = decodeReply(request, pack([{ ...answer, later: 1 }, members, 5, 8, "later"]));
+    expect(reply).toMatchObject({ answer, members, arrivedAt: 5, groups: 8 });
   });
 
   test("of a later version with an unknown failure say that an upgrade is under way", () => {

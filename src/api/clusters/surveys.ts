@@ -46,7 +46,7 @@ export async function surveyGroups(at: Visit): Promise<readonly [Surveyed, ...Su
   return all();
 }
 
-/** As `inGroup`, but it needs no node of the first group, and creates no cluster to find a group. */
+/** As `inGroup`, but it finds a configured group even if no node of the first group answers. */
 export async function reachGroup(at: Visit, id: string): Promise<Visit> {
   if (id === "0") return at;
   await countGroups(at);
