@@ -11,7 +11,7 @@ import { output, writePages } from "./read.ts";
 // The code of backups and imports is loaded on demand, because few commands need it.
 
 export const backup = command({
-  about: "Back up a cluster: its logs, consumers and producers at one moment. Appends go on meanwhile.",
+  about: "Back up a cluster: its logs, consumers and producers. Appends go on meanwhile.",
   example: "monday.backup",
   takes: {
     file: argument("<file>", "a new file. After an interruption, the same command continues it"),
