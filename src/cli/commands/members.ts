@@ -210,6 +210,7 @@ export const recover = command({
         `Node ${survivor.id} (${survivor.region}) would go on alone. Given up for good: nodes ${lost.join(", ")}.`,
       ),
     );
+    if (status.group !== undefined) say(groupWarning);
     await confirmByName(status.name, confirm);
     const recovered = await cluster.recover(survivor.id, { lost, acceptDataLoss: true, group });
     const where = status.group === undefined ? "" : ` --group ${status.group}`;
@@ -217,6 +218,9 @@ export const recover = command({
     await answer(recovered, () => text);
   },
 });
+
+const groupWarning =
+  "This group may also lose what it knows of new forks in other groups, of subscriptions, and of tenants' limits. Stop your writers until you have repaired that: see docs/explanation/scaling.md.";
 
 /** The chosen node, or else the node with the newest log: the highest last term, and then the most entries. */
 function survivorOf({ members }: ClusterStatus, node: number | undefined): ClusterMember {

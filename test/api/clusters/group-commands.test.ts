@@ -33,7 +33,9 @@ test("the command line names the group with trouble, and recovers only a group t
   expect((await program.run("doctor")).stdout).toMatch(/wrong +nodes +Group 8: Only 1 of 3/);
   const recover = (...more: readonly string[]) => program.run("recover", "--confirm", "main", ...more);
   expect(await recover()).toMatchObject({ code: 2, stderr: expect.stringContaining("--group: 0, 4, 8, c") });
-  expect((await recover("--group", "8")).stdout).toContain("members add REGION REGION --group 8");
+  const recovered = await recover("--group", "8");
+  expect(recovered.stdout).toContain("members add REGION REGION --group 8");
+  expect(recovered.stderr).toContain("Stop your writers");
   const groups = (await program.run("groups", "--json")).stdout.trimEnd().split("\n");
   expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, 2, 1].map((leader) => ({ leader })));
 });
