@@ -29,7 +29,7 @@ export function clusterOf(name: string, regions: readonly string[], groups = 1):
   return { name, groups, regions, members };
 }
 
-/** All groups of a cluster that has so many, in the order of their slots. */
+/** The groups of a cluster, in the order of their slots. `groups` is their number. */
 export function groupsOf({ name, regions, groups: wish }: Cluster, groups = wish): readonly Cluster[] {
   const nameAt = (at: number): string => groupNameAt(clusterNameOf(name), (at * SLOTS) / groups);
   return Array.from({ length: groups }, (_, at) => clusterOf(nameAt(at), regions, groups));

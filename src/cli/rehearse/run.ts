@@ -35,7 +35,7 @@ export async function runRehearsal(options: RehearseOptions): Promise<void> {
       say("Interrupted. Please wait until the trial cluster is removed.");
       stop.abort();
     });
-  // The removal must go on when nobody reads the messages any more.
+  // The removal must continue even if the output is closed.
   process.stderr.on("error", () => undefined);
   const secrets = new Secrets();
   if (findSuite() === null) say(suiteAdvice());

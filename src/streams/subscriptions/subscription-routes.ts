@@ -213,7 +213,7 @@ const unlink: Route = {
   },
 };
 
-/** A claim needs `append`, like moving a consumer: whoever ends a wake decides that its work is done. */
+/** A claim needs `append`, like moving a consumer: the caller that ends a wake marks its work as done. */
 const claim: Route = {
   method: "post",
   path: `${subscription}/claim`,
