@@ -56,6 +56,10 @@ const modules = [
   routesIn(() => import("./clusters/recovery.ts"), "clusters", {
     recoverMember: `post ${cluster}/members/{id}/recover`,
   }),
+  routesIn(() => import("./clusters/splits.ts"), "clusters", {
+    splitGroup: `post ${cluster}/groups/{group}/splits`,
+    cancelSplit: `delete ${cluster}/groups/{group}/splits/{into}`,
+  }),
   routesIn(() => import("./clusters/tenants.ts"), "clusters", {
     listTenants: `get ${cluster}/tenants`,
     getTenant: `get ${cluster}/tenants/{prefix}`,

@@ -79,16 +79,17 @@ export const clusterName = z
   .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, "must be 1 to 63 of a-z, 0-9 and -, not beginning with -")
   .openapi({ description: "The cluster's name.", example: "eu" });
 
+/** The id of a group: see `groupIdAt`. */
+export const groupId = z
+  .string()
+  .regex(/^(0|[0-9a-f]{0,3}[1-9a-f])$/, "must be the id of a group, such as 0, 8 or c");
+
 /** The group of a request about nodes. */
 export const groupQuery = {
-  group: z
-    .string()
-    .regex(/^[0-9a-f]$/, "must be one of 0-9 and a-f")
-    .default("0")
-    .openapi({
-      description: "Only for a cluster with several groups: the group's id. The first group is `0`.",
-      example: "8",
-    }),
+  group: groupId.default("0").openapi({
+    description: "Only for a cluster with several groups: the group's id. The first group is `0`.",
+    example: "8",
+  }),
 };
 
 /** A node's number in its cluster. Numbers of removed members are not used again. */

@@ -175,6 +175,12 @@ export const clusterProblems = {
     description:
       "`regions` lists its regions. Members are changed with POST /v1/clusters/{cluster}/members, never by bootstrapping again. Nothing was written.",
   },
+  "split-refused": {
+    status: 409,
+    title: "The group can't do this now",
+    description:
+      "A group makes one split at a time, needs all of its members for it, and can't get smaller than a sixteenth of the cluster. `detail` says what is in the way, and the status shows a split that is under way. Nothing was changed.",
+  },
   "members-change-under-way": {
     status: 409,
     title: "Another change of the members is under way",

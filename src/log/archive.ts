@@ -1,6 +1,7 @@
 import crc32c from "crc-32/crc32c.js";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
 import { entryBase, type Subject } from "./decision.ts";
+import { allSlots, hasSlot } from "./slot.ts";
 import { isExpired, isRule } from "./state.ts";
 import { type Span, seek } from "./sweep.ts";
 import { type ArchiveEntry, type ArchiveRule, type LogId, toSeq, type Volume } from "./types.ts";
@@ -63,7 +64,8 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
  * - No new volume begins before `nextToArchive`, which never goes back.
  *
  * An object of a newer term is left alone: its entry may still come. Or a forced recovery gave this cluster up, and the
- * object belongs to the survivor, whose terms are all newer. For `known`, see `firstNeeded`.
+ * object belongs to the survivor, whose terms are all newer. All groups of a cluster share their archive, so an object outside of
+ * the group's `slots` is left alone too. A group that splits off after `index` has only newer terms. For `known`, see `firstNeeded`.
  */
 export function isObsolete(
   name: string,
@@ -71,9 +73,10 @@ export function isObsolete(
   index: Index,
   term: Term,
   known?: Map<LogId, number>,
+  slots = allSlots,
 ): boolean {
   const named = parseName(name);
-  if (named === null || named.log > index || named.term > term) return false;
+  if (named === null || named.log > index || named.term > term || !hasSlot(slots, named.slot)) return false;
   const { log, from, until } = named;
   if (until <= firstNeeded(log, view, known)) return true;
   const [volume] = view.volumes(log, from, 1);
@@ -83,7 +86,7 @@ export function isObsolete(
 }
 
 /** The fields in the name of a volume's object. */
-interface VolumeName extends Pick<Volume, "term" | "from" | "until"> {
+interface VolumeName extends Pick<Volume, "slot" | "term" | "from" | "until"> {
   readonly log: LogId;
 }
 
@@ -113,5 +116,6 @@ export function parseName(name: string): VolumeName | null {
   const found = /^[0-9a-f]{4}\/(\d{16})\/(\d{16})-(\d{16})-(\d+)-[0-9a-f]+$/.exec(name);
   if (found === null) return null;
   const [log = 0, from = 0, until = 0, term = 0] = found.slice(1, 5).map(Number);
-  return { log: toIndex(log), from: toSeq(from), until: toSeq(until), term };
+  const slot = Number.parseInt(name, 16);
+  return { slot, log: toIndex(log), from: toSeq(from), until: toSeq(until), term };
 }

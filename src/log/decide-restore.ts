@@ -13,7 +13,7 @@ import {
 } from "./decision.ts";
 import { consumerKey, encodeConsumer } from "./documents.ts";
 import type { Refusal } from "./outcome.ts";
-import { slotOfLife } from "./slot.ts";
+import { type Home, holds, slotOfLife, slotToStore } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
 import {
   type BatchStep,
@@ -31,13 +31,16 @@ import {
 import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
 
 /** Decides a step of a restore. It touches no other life of the same name. */
-export function decideRestore({ name, from, step }: RestoreCommand, view: LogView, now: number): Decision {
+export function decideRestore(command: RestoreCommand, view: LogView, now: number, home: Home): Decision {
+  const { name, from, step } = command;
   const life = view.life(name);
   const isOurs = life?.state.restored?.from === from;
   // If the log was deleted before it was whole, its restore begins again.
   const isThere = isOurs && !(life.deleted && isIncomplete(life));
   if (!isThere)
-    return step.kind === "begin" ? begin(name, from, step, view, now) : refuse({ reason: "log-not-found" });
+    return step.kind === "begin"
+      ? begin(command, step, view, now, home)
+      : refuse({ reason: "log-not-found" });
   const tail = view.tail(life.id);
   if (step.kind === "begin" || !isIncomplete(life)) return progress(tail.seq, !isIncomplete(life));
   // The entries get the times of the records, not the current time. So later records can keep their own times.
@@ -60,7 +63,13 @@ function proposed(entry: LogEntry, tail: Seq, whole = false): Decision {
   return propose(entry, () => ({ kind: "restored", tail, whole }));
 }
 
-function begin(name: string, from: string, step: BeginStep, view: LogView, now: number): Decision {
+function begin(
+  { name, from }: RestoreCommand,
+  step: BeginStep,
+  view: LogView,
+  now: number,
+  home: Home,
+): Decision {
   const newest = view.life(name);
   if (newest !== null && !isOver(newest, view, now)) return refuse({ reason: "log-exists" });
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
@@ -75,7 +84,8 @@ function begin(name: string, from: string, step: BeginStep, view: LogView, now: 
     restored: { from, denseFrom: start, until: null },
     changedAt: { life: now, fencingToken: now, settings: now },
   };
-  const state = step.fork === null ? own : forked(own, step.fork, from, view);
+  const state =
+    step.fork === null ? { ...own, ...slotToStore(name, home) } : forked(own, step.fork, from, view, home);
   if ("reason" in state) return refuse(state);
   const entry = { kind: "create", name, start, bytes: 0, timestamp: createdAt, state, batch: null } as const;
   return proposed(entry, start);
@@ -87,9 +97,10 @@ function forked(
   fork: NonNullable<BeginStep["fork"]>,
   from: string,
   view: LogView,
+  { slots }: Home,
 ): LogState | Refusal {
   const source: Life | null = view.life(fork.sourceName);
-  if (source === null || source.deleted || source.state.restored?.from !== from)
+  if (source === null || source.deleted || !holds(slots, source) || source.state.restored?.from !== from)
     return { reason: "source-not-found" };
   const { seq: tail } = view.tail(source.id);
   if (own.start > tail) return { reason: "beyond-tail", tail };

@@ -14,7 +14,7 @@ import {
 } from "./decision.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
-import { aliasOf, slotOfLife } from "./slot.ts";
+import { everywhere, type Home, holds, movedTo, slotOfLife, slotToStore } from "./slot.ts";
 import { isExpired, isIncomplete, isOver, plainState } from "./state.ts";
 import {
   type ArchiveRule,
@@ -38,8 +38,14 @@ import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
  * A late command changes nothing if something newer has happened since it began. Its client may have sent it again and had
  * the answer long ago, and others may have changed the log since. The log may even be deleted, and its name in use again.
  */
-export function decide(command: Command, view: LogView, now: number, beganAt = now): Decision {
-  const decision = decideAtOnce(command, view, now);
+export function decide(
+  command: Command,
+  view: LogView,
+  now: number,
+  beganAt = now,
+  home = everywhere,
+): Decision {
+  const decision = decideAtOnce(command, view, now, home);
   const isLate = decision.kind === "propose" && isOvertaken(command, view, now, beganAt);
   return isLate ? refuse({ reason: "overtaken" }) : decision;
 }
@@ -63,12 +69,12 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   return times.some(isNewer);
 }
 
-function decideAtOnce(command: Command, view: LogView, now: number): Decision {
+function decideAtOnce(command: Command, view: LogView, now: number, home: Home): Decision {
   const life = view.life(command.name);
-  const slot = life === null ? aliasOf(command.name, view) : null;
+  const slot = movedTo(command.name, life, view, home.slots);
   if (slot !== null) return refuse({ reason: "moved", slot });
-  if (command.kind === "create") return decideCreate(command, life, view, now);
-  if (command.kind === "restore") return decideRestore(command, view, now);
+  if (command.kind === "create") return decideCreate(command, life, view, now, home);
+  if (command.kind === "restore") return decideRestore(command, view, now, home);
   if (life === null) return refuse({ reason: "log-not-found" });
   const subject = { life, tail: view.tail(life.id), view, now };
   if (life.deleted) return refuse(absence(subject));
@@ -110,17 +116,27 @@ function expire(subject: Subject): Decision {
   return propose(deletion(subject), () => ({ kind: "refused", refusal }));
 }
 
-function decideCreate(command: CreateCommand, newest: Life | null, view: LogView, now: number): Decision {
+function decideCreate(
+  command: CreateCommand,
+  newest: Life | null,
+  view: LogView,
+  now: number,
+  home: Home,
+): Decision {
   if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, now);
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const tooLarge = batchRefusal(command.batch);
   if (tooLarge !== null) return refuse(tooLarge);
   const before = newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond);
   const beyond = toSeq(before);
-  if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond });
+  if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, home });
   // A new life continues where the old ones ended, so that an old position never means a new record. Its timestamps do not
   // depend on the old lives: an earlier clock may have been wrong.
-  return begin(command, { ...plainState(beyond, now), ...command.settings });
+  return begin(command, {
+    ...plainState(beyond, now),
+    ...command.settings,
+    ...slotToStore(command.name, home),
+  });
 }
 
 function decideExisting(command: CreateCommand, life: Life, view: LogView, now: number): Decision {
@@ -171,10 +187,10 @@ function decideFork(
   command: CreateCommand,
   asked: ForkRequest,
   view: LogView,
-  { now, beyond }: { readonly now: number; readonly beyond: Seq },
+  { now, beyond, home }: { readonly now: number; readonly beyond: Seq; readonly home: Home },
 ): Decision {
   const source = view.life(asked.sourceName);
-  if (source === null) return refuse({ reason: "source-not-found" });
+  if (source === null || !holds(home.slots, source)) return refuse({ reason: "source-not-found" });
   if (isOver(source, view, now))
     return refuse({ reason: isHeld(source.id, view) ? "source-gone" : "source-not-found" });
   if (isIncomplete(source)) return refuse({ reason: "log-incomplete" });

@@ -79,6 +79,9 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
   }
 }
 
+/** Whether the data of an entry holds a document. The tag follows the length of the packed list and the format, one byte each. */
+export const isDocument = (data: Uint8Array): boolean => data[2] === tags.document;
+
 const batchFields = (batch: Batch | null): readonly unknown[] =>
   batch === null ? [] : [batch.count, batch.records];
 

@@ -70,6 +70,9 @@ export const TENANTS_LOG = "_tenants";
 /** The log whose documents are aliases. An alias says that a name belongs to another group (decision 24). */
 export const ALIASES_LOG = "_aliases";
 
+/** The log whose documents are the steps of a group's splits (decision 25). */
+export const GROUPS_LOG = "_groups";
+
 /** The logs that clients do not see. They have no slot: each group can have its own. */
 export const systemLogs: readonly string[] = [
   CATALOGUE,
@@ -77,6 +80,7 @@ export const systemLogs: readonly string[] = [
   BACKUPS_LOG,
   TENANTS_LOG,
   ALIASES_LOG,
+  GROUPS_LOG,
 ];
 
 /** The prefix of the keys of subscriptions in `SUBSCRIPTIONS_LOG`. */

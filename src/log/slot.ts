@@ -1,6 +1,6 @@
 import crc32c from "crc-32/crc32c.js";
 import type { Identity } from "../raft/configuration.ts";
-import { ALIASES_LOG } from "./limits.ts";
+import { ALIASES_LOG, systemLogs } from "./limits.ts";
 import { pack, toNatural, unpack } from "./packed.ts";
 import type { Life, LogView } from "./view.ts";
 
@@ -16,9 +16,9 @@ export function slotOf(name: string): number {
   return mixed(crc32c.str(stem)) >>> 16;
 }
 
-/** A log has the slot of its name. A fork has the slot of its first source, whose records it reads. */
+/** A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose records it reads. */
 export const slotOfLife = ({ name, state }: Pick<Life, "name" | "state">): number =>
-  state.fork?.slot ?? slotOf(name);
+  state.fork?.slot ?? state.slot ?? slotOf(name);
 
 /**
  * The last step of MurmurHash3, for the upper 16 bits. A CRC alone is linear: names that differ in one digit could all land
@@ -29,13 +29,50 @@ function mixed(crc: number): number {
   return Math.imul(half ^ (half >>> 13), 0xc2b2_ae35);
 }
 
-/** How many groups a cluster can have. Each group with a lost member stays awake and is billed, so the number is small. */
+/** How many groups a cluster can begin with. Each group with a lost member stays awake and is billed, so the number is small. */
 export const groupCounts = [1, 2, 4, 8, 16] as const;
+
+/** The most groups of a cluster. */
+export const groupsMax = 16;
 
 /** The slots from `from` up to, but without, `until`. */
 export interface Slots {
   readonly from: number;
   readonly until: number;
+}
+
+/** The slots of a cluster's only group. */
+export const allSlots: Slots = { from: 0, until: SLOTS };
+
+export const isWhole = ({ from, until }: Slots): boolean => until - from === SLOTS;
+
+export const hasSlot = ({ from, until }: Slots, slot: number): boolean => from <= slot && slot < until;
+
+/** Where a split cuts these slots. */
+export const middleOf = ({ from, until }: Slots): number => from + Math.floor((until - from) / 2);
+
+/** Whether both halves would be large enough for a cluster of at most `groups` groups. So no group needs to count the others. */
+export const maySplit = ({ from, until }: Slots, groups: number): boolean =>
+  until - from >= (1.5 * SLOTS) / groups;
+
+/** Whether a log belongs to the group with these slots. Each group has its own system logs. */
+export const holds = (slots: Slots, life: Pick<Life, "name" | "state">): boolean =>
+  isWhole(slots) || systemLogs.includes(life.name) || hasSlot(slots, slotOfLife(life));
+
+/** Where a command is decided. */
+export interface Home {
+  /** The slots of the group. */
+  readonly slots: Slots;
+  /** The slot by which the request has found the group, if that is not the slot of its log's name. */
+  readonly slot?: number | undefined;
+}
+
+/** The home of all logs of a cluster with one group. */
+export const everywhere: Home = { slots: allSlots };
+
+/** What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another group. */
+export function slotToStore(name: string, { slots, slot }: Home): Pick<Life["state"], "slot"> {
+  return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
 }
 
 /** The id of the group that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000 gives `8`. */
@@ -55,10 +92,13 @@ export const clusterNameOf = (group: string): string => group.split("~", 1)[0] ?
 /** The id of the group with this name. */
 export const groupIdOf = (group: string): string => group.split("~")[1] ?? "0";
 
-/** The slots of a node's group. The groups of a cluster have equal shares (decision 24). */
-export function slotsOf({ cluster, groups = 1 }: Pick<Identity, "cluster" | "groups">): Slots {
-  const from = Number.parseInt(groupIdOf(cluster).padEnd(4, "0"), 16);
-  return { from, until: from + SLOTS / groups };
+/** The first slot of the group with this name. */
+export const firstSlotOf = (group: string): number => Number.parseInt(groupIdOf(group).padEnd(4, "0"), 16);
+
+/** The slots of a node's group, unless splits have cut them. The groups of a bootstrap have equal shares (decision 24). */
+export function firstSlotsOf({ cluster, groups = 1 }: Pick<Identity, "cluster" | "groups">): Slots {
+  const [from, share] = [firstSlotOf(cluster), SLOTS / groups];
+  return { from, until: from - (from % share) + share };
 }
 
 /** The value of an alias: a document in `ALIASES_LOG`, whose key is the name of a log. */
@@ -69,4 +109,14 @@ export function aliasOf(name: string, view: LogView): number | null {
   const aliases = view.life(ALIASES_LOG);
   const alias = aliases && view.document(aliases.id, name);
   return alias && toNatural(unpack(alias.value)[0]);
+}
+
+/**
+ * The slot at which to look for a name, if another group has it; else null. `life` is the name's newest life in this group. After
+ * a split it may belong to the other half, which then knows where the name has gone since.
+ */
+export function movedTo(name: string, life: Life | null, view: LogView, slots: Slots): number | null {
+  if (life !== null) return holds(slots, life) ? null : slotOfLife(life);
+  const alias = aliasOf(name, view);
+  return alias === null || hasSlot(slots, alias) ? null : alias;
 }

@@ -26,7 +26,7 @@ const forkCodec = tuple<Fork>({
 });
 
 /** Most logs never change their state, and three timestamps would almost double its size. Null: all three are `createdAt`. */
-type StoredState = Omit<LogState, "changedAt"> & { changedAt: ChangeTimes | null };
+type StoredState = Omit<LogState, "changedAt" | "slot"> & { changedAt: ChangeTimes | null };
 
 const stateCodec = tuple<StoredState>({
   start: toPosition,
@@ -49,15 +49,21 @@ const stateCodec = tuple<StoredState>({
   changedAt: nullable(tuple({ life: toNatural, fencingToken: toNatural, settings: toNatural })),
 });
 
+/** The place of a state's slot. Few states have one, so it follows the other fields only if it is there. */
+const slotAt = 18;
+
 /** A log's state, as stored in its rows. */
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
-  return pack(stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state));
+  const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
+  return pack(state.slot === undefined ? fields : [...fields, state.slot]);
 }
 
 /** Decodes what `encodeLogState` gave. Throws `CodecError`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
-  const state = stateCodec.read(unpack(bytes));
+  const fields = unpack(bytes);
+  const state = stateCodec.read(fields);
+  if (fields[slotAt] !== undefined) Object.assign(state, { slot: toNatural(fields[slotAt]) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, { changedAt: changedAt ?? { life: at, fencingToken: at, settings: at } });
 }

@@ -72,6 +72,8 @@ export interface LogState extends Settings {
   /** Null for a log that was not restored. */
   readonly restored: Restored | null;
   readonly changedAt: ChangeTimes;
+  /** The slot of a log that is no fork, and was made in another group than that of its name. */
+  readonly slot?: number;
 }
 
 /** When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the leader at that time. */
@@ -315,6 +317,7 @@ export type FinalState = Omit<
   | "archived"
   | "restored"
   | "changedAt"
+  | "slot"
 >;
 
 /** A replicated entry: a command after the leader has decided everything that could differ between nodes. */

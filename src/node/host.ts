@@ -4,7 +4,8 @@ import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 import type { Ballast } from "../storage/database.ts";
-import type { Answer, Request } from "../transport/protocol.ts";
+import type { Answer, NodeAddress, Request } from "../transport/protocol.ts";
+import type { Splits } from "./groups/splits.ts";
 
 /**
  * What a node needs from the world. A Durable Object provides it, and so does the simulator. Every method returns at
@@ -25,6 +26,8 @@ export interface Host {
   send(to: NodeId, messages: readonly Message[]): void;
   /** Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer in time. */
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
+  /** As `forward`, for a node of another group. That node may hand the request on to its leader. */
+  ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /**
    * Tells the deliverer of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is
    * called once: true if the deliverer will certainly look at them, false if that is not known.
@@ -46,6 +49,7 @@ export interface NodeParts {
   readonly raft: Raft;
   /** Unlike the host's storage, this one also shows the entries that the current cycle has not written yet. */
   readonly storage: Storage;
+  readonly splits: Splits;
   /** Runs an input in the next cycle. */
   readonly enter: (input: () => void) => void;
   /** Milliseconds on the clock of `raft`. */

@@ -1,5 +1,7 @@
 import { encodeLogEntry } from "../log/entry-codec.ts";
 import { formatOf } from "../log/format-of.ts";
+import { GROUPS_LOG } from "../log/limits.ts";
+import { holds } from "../log/slot.ts";
 import type { LogEntry } from "../log/types.ts";
 import type { Message } from "../raft/messages.ts";
 import { Raft } from "../raft/raft.ts";
@@ -23,13 +25,16 @@ import { Placement, rankIn } from "./chores/placement.ts";
 import { Scrubber } from "./chores/scrubber.ts";
 import { StorageLimit } from "./chores/storage-limit.ts";
 import { Sweeper } from "./chores/sweeper.ts";
+import { Growth } from "./groups/growth.ts";
+import { Splits } from "./groups/splits.ts";
+import { Splitter } from "./groups/splitter.ts";
 import type { Host, NodeParts } from "./host.ts";
 import { NodeCounters } from "./measures.ts";
 import type { NodeOptions } from "./options.ts";
 import { type MessageReply, Outbox } from "./outbox.ts";
 import { RecentEntries, RecentLogs } from "./reading/recent.ts";
 import { Replica } from "./reading/replica.ts";
-import { awaitTurn, type MemberParts } from "./requests/context.ts";
+import { awaitTurn, type MemberParts, type MemberRequest } from "./requests/context.ts";
 import { Load, requestCostMs } from "./requests/load.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { openRequest } from "./requests/serve.ts";
@@ -57,6 +62,9 @@ export class Member {
   readonly replica: Replica;
   readonly counters: NodeCounters;
   readonly readers: Readers;
+  readonly splits: Splits;
+  readonly splitter: Splitter;
+  readonly growth: Growth;
   readonly #host: Host;
   readonly #storage: WriteBehind;
   readonly #clock: Clock;
@@ -105,23 +113,28 @@ export class Member {
     const init = { id, options: ranked, base, log: this.#log, random, trace, ...stored };
     this.raft = new Raft(init, this.#clock.now());
     const { raft } = this;
+    this.splits = new Splits(boot.identity, raft, storage);
     const node: NodeParts = {
       host,
       raft,
       storage,
+      splits: this.splits,
       enter: (input) => this.#enter(input),
       now: () => this.now(),
     };
     this.placement = new Placement(raft, options, this.now());
     this.#scrubber = new Scrubber(node, options.heartbeatMs);
     const pace = this.#openPace(options);
-    this.replica = new Replica(raft, storage, new PartCache(host.archive, pace), this.#scrubber, pace);
+    this.replica = new Replica(node, new PartCache(host.archive, pace), this.#scrubber, pace);
     const notes = parseNotes(boot.notes);
     this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, notes);
-    this.#compaction = new Compaction(raft, storage, options);
+    this.#compaction = new Compaction(node, options);
+    const propose = (entry: LogEntry): boolean => this.#proposeStep(entry);
+    this.splitter = new Splitter({ ...node, identity: boot.identity, propose }, options);
+    this.growth = new Growth(node, options.split, this.#storageLimit, notes);
     this.#sweeper = new Sweeper(raft, storage, notes);
     this.#archiving = this.#openArchive(node, options, notes);
-    this.#notifier = new Notifier(raft, host, notes, () => this.#enter(() => {}));
+    this.#notifier = new Notifier(node, notes);
     this.#briefWake = new BriefWake(raft, host, options.heartbeatMs, () => this.armAlarm());
     this.counters = new NodeCounters(() => host.now());
     // A node that starts asleep knows its leader already.
@@ -138,8 +151,10 @@ export class Member {
       intact: this.#scrubber.intact,
       storageLimit: this.#storageLimit,
       notifier: this.#notifier,
+      splitter: this.splitter,
+      growth: this.growth,
       logs: this.#logs,
-      quotas: new Quotas(raft, storage, this.#logs, pace, notes),
+      quotas: new Quotas(node, this.#logs, pace, notes),
       joining: [],
       write: () => this.#take(null),
     };
@@ -201,7 +216,12 @@ export class Member {
   }
 
   /** Serves a request. Returns a function that gives the request up, for when its caller is gone. */
-  request(asked: Request, timeoutMs: number, mayHandOn: boolean, give: (answer: Answer) => void): () => void {
+  request(
+    asked: MemberRequest,
+    timeoutMs: number,
+    mayHandOn: boolean,
+    give: (answer: Answer) => void,
+  ): () => void {
     const request = withConsistency(asked, this.raft.state.commitIndex);
     const measured = this.counters.arrived(request, give);
     // A removed node can't serve reads. It can only continue alone.
@@ -258,6 +278,7 @@ export class Member {
       this.#take(null);
       this.#storageLimit.alarm();
       this.#doChores(false);
+      this.splitter.review(true);
     });
     this.#runCycle();
   }
@@ -284,14 +305,26 @@ export class Member {
     this.placement.review(this.now(), this.#host.now());
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
     for (const worker of this.#archiving) worker.review();
+    if (this.growth.review() && typeof this.splitter.plan() === "string") this.growth.refused();
     this.#compaction.look(this.now(), isLast, this.#storageLimit.isShort);
     if (!this.#compaction.lacksEntry) return;
     this.raft.appendNoop();
     this.#take(null);
   }
 
-  /** Proposes an entry of a chore. No request waits for it. */
+  /** Proposes an entry of a chore, unless a split has moved its log. No request waits for it. */
   #proposeOwn(entry: LogEntry): boolean {
+    const isMoved = "state" in entry && !holds(this.splits.slotsAt(this.raft.state.lastIndex), entry);
+    return isMoved || this.#propose(entry);
+  }
+
+  /** Proposes an entry of the splitter: a step, or the deletion of a log that has moved. */
+  #proposeStep(entry: LogEntry): boolean {
+    if (entry.kind === "document") this.#parts.quotas.proposed(GROUPS_LOG, entry);
+    return this.#propose(entry);
+  }
+
+  #propose(entry: LogEntry): boolean {
     const isTaken = typeof this.raft.propose(encodeLogEntry(entry), formatOf(entry)) !== "string";
     if (isTaken && "name" in entry) this.#parts.quotas.proposed(entry.name, entry);
     this.#take(null);
@@ -357,14 +390,19 @@ export class Member {
     if (this.#storageLimit.isExhausted) this.#storageLimit.review(this.now());
     for (const input of inputs) input();
     serveJoining(this.#parts);
+    this.splitter.review(false);
     const maySleep = this.raft.maySleep(this.now());
     if (maySleep) this.#doChores(true);
     this.#notifier.review();
     // If this node dies while it notifies the deliverer, the other nodes must be awake to do that instead.
-    const isBusy = this.#notifier.isTelling || this.#archiving.some((worker) => worker.isBusy);
+    const isBusy = this.#notifier.isTelling || this.#isAtWork();
     this.raft.replicate(this.now(), maySleep && !isBusy && this.#compaction.isDone);
     this.#take(null);
     this.#compact(sleepMark !== null && sleepMark === this.raft.state.sleepMark);
+  }
+
+  #isAtWork(): boolean {
+    return this.splitter.isBusy || this.growth.isBusy || this.#archiving.some((worker) => worker.isBusy);
   }
 
   /**
@@ -407,6 +445,7 @@ export class Member {
         this.#wrote = "before";
       }
       this.#log.written(persist);
+      this.splits.written(persist);
       this.counters.wrote(persist);
       this.#compaction.written(persist);
       this.#storageLimit.gauge.written(persist);
@@ -418,7 +457,14 @@ export class Member {
   #withNotes(persist: Persist): Write {
     const { role, sleepMark } = this.raft.state;
     if (role.name !== "leader" || sleepMark === null || persist.sleep === null) return persist;
-    const parts = [this.#sweeper, ...this.#archiving, this.#storageLimit, this.#parts.quotas, this.#notifier];
+    const parts = [
+      this.#sweeper,
+      ...this.#archiving,
+      this.#storageLimit,
+      this.#parts.quotas,
+      this.#notifier,
+      this.growth,
+    ];
     return { ...persist, notes: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };
   }
 

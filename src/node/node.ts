@@ -1,5 +1,3 @@
-import { systemLogs } from "../log/limits.ts";
-import { slotOf, slotsOf } from "../log/slot.ts";
 import {
   type Configuration,
   type ConfigurationMark,
@@ -13,14 +11,17 @@ import {
 } from "../raft/configuration.ts";
 import { newestFormat } from "../raft/format.ts";
 import type { Message } from "../raft/messages.ts";
+import { committedConfiguration } from "../raft/state.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
-import type { Answer, Members, Request } from "../transport/protocol.ts";
+import type { Answer, FoundAnswer, FoundRequest, Members, Request } from "../transport/protocol.ts";
 import type { MemberMeasures, PeerStatus, Status } from "../transport/status.ts";
+import { Founding } from "./groups/founding.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import type { NodeOptions } from "./options.ts";
 import type { Replica } from "./reading/replica.ts";
+import type { MemberRequest } from "./requests/context.ts";
 
 /**
  * One node, which may not belong to a cluster yet. It is synchronous throughout; `Host` is the world around it.
@@ -31,14 +32,25 @@ import type { Replica } from "./reading/replica.ts";
 export class Node {
   readonly #host: Host;
   readonly #options: NodeOptions;
-  #boot: Boot | null;
+  #boot: Boot | null = null;
   #member: Member | null = null;
+  /** Set for a node of a group that is split off, until it is born. */
+  #founding: Founding | null = null;
 
   constructor(host: Host, options: NodeOptions) {
     this.#host = host;
     this.#options = options;
-    this.#boot = host.storage.load();
-    if (this.#boot?.phase === "started") this.#member = new Member(host, options, this.#boot);
+    this.#load();
+  }
+
+  #load(): void {
+    const boot = this.#host.storage.load();
+    const origin = boot?.identity.origin;
+    this.#boot = boot;
+    this.#founding = null;
+    if (boot?.phase === "started") this.#member = new Member(this.#host, this.#options, boot);
+    else if (boot && origin)
+      this.#founding = new Founding(this.#host, this.#options, boot, origin, () => this.#load());
   }
 
   /** Null for a node that belongs to no cluster. */
@@ -70,13 +82,13 @@ export class Node {
   prepare(identity: Identity): boolean {
     if (this.#boot !== null) return isSameIdentity(this.#boot.identity, identity);
     this.#host.storage.prepare(identity);
-    this.#boot = this.#host.storage.load();
+    this.#load();
     return true;
   }
 
-  /** Lets the node take part from now on. Idempotent. False: it was never prepared. */
+  /** Lets the node take part from now on. Idempotent. False: it was never prepared, or it must be born (`Founding`). */
   start(): boolean {
-    if (this.#boot === null) return false;
+    if (this.#boot === null || this.#founding !== null) return false;
     if (this.#member !== null) return true;
     this.#host.storage.start();
     this.#boot = { ...this.#boot, phase: "started" };
@@ -87,12 +99,13 @@ export class Node {
 
   /**
    * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that is only prepared
-   * starts now, because the messages show that its cluster has started.
+   * starts now, because the messages show that its cluster has started. At a node of a new group they wait for its birth.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
+    const deliver = (): void => (this.#member === null ? reply([]) : this.#member.receive(messages, reply));
     this.start();
-    if (this.#member === null) reply([]);
-    else this.#member.receive(messages, reply);
+    if (this.#founding === null) deliver();
+    else this.#founding.wait(this.#options.electionTimeoutMs / 2, deliver);
   }
 
   /** Messages to this peer were lost, or may have been. */
@@ -110,10 +123,34 @@ export class Node {
     mayHandOn: boolean,
     answer: (answer: Answer) => void,
   ): () => void {
-    const isMoved = this.#boot !== null && isForeign(request, this.#boot.identity);
-    if (this.#member !== null && !isMoved) return this.#member.request(request, timeoutMs, mayHandOn, answer);
-    answer({ kind: "failure", reason: this.#member === null ? "no-such-cluster" : "moved", leader: null });
+    if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
+    else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
+    else if (this.#founding === null) answer({ kind: "failure", reason: "no-such-cluster", leader: null });
+    else {
+      const since = this.#host.now();
+      this.#founding.wait(timeoutMs / 2, () => {
+        const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));
+        if (this.#member === null) answer({ kind: "failure", reason: "not-leader", leader: null });
+        else serveIn(this.#member, request, leftMs, mayHandOn, answer);
+      });
+    }
     return () => {};
+  }
+
+  /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not born again. */
+  #found(request: FoundRequest, waitMs: number, answer: (answer: FoundAnswer) => void): void {
+    const report = (): void => {
+      const { state = "born", upTo = 0 } = this.#founding ?? {};
+      const born = this.#member && { members: membersOf(committedConfiguration(this.#member.raft.state)) };
+      answer({ kind: "found", state, upTo, ...born });
+    };
+    // A first node that was replaced and lost its storage is set up again without an origin, to name the members: see `leaveSigns`.
+    const isSign = this.#member !== null && this.#boot?.identity.origin === undefined;
+    if (this.#boot === null && request.isSplit) answer({ kind: "found", state: "absent", upTo: 0 });
+    else if (!isSign && !this.prepare(request.identity))
+      answer({ kind: "found", state: "given-up", upTo: 0 });
+    else if (this.#founding === null) report();
+    else this.#founding.called(request, waitMs, report);
   }
 
   /** The replica, which serves reads from this node's rows at once; null while the node takes no part in a cluster. */
@@ -133,6 +170,7 @@ export class Node {
 
   /** The alarm rang: maybe late, early or twice. */
   alarm(): void {
+    this.#founding?.alarm();
     this.#member?.alarm();
   }
 
@@ -147,6 +185,23 @@ export class Node {
   }
 }
 
+/** Serves a request, and adds the node's splits to the answer. Any node refuses the slots of other groups at once, even in its sleep. */
+function serveIn(
+  member: Member,
+  request: MemberRequest,
+  timeoutMs: number,
+  mayHandOn: boolean,
+  give: (answer: Answer) => void,
+): () => void {
+  const { splits, raft } = member;
+  const answer = (given: Answer): void =>
+    give(splits.all.length === 0 ? given : { cuts: splits.cuts, ...given });
+  const refusal = splits.refusal(request, raft.state.commitIndex);
+  if (refusal !== "moved") return member.request(request, timeoutMs, mayHandOn, answer);
+  answer({ kind: "failure", reason: refusal, leader: null });
+  return () => {};
+}
+
 /** The status of a node. A node that is only prepared has no `member`, and shows what it has stored. */
 function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   const { identity, phase } = boot;
@@ -155,7 +210,7 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   const { lastIndex, lastTerm, snapshot } = state ?? boot;
   const { alarms = 0, calls = 0, rows = 0 } = member?.counters ?? {};
   // Spreads are slow, and the simulator asks for the status after every step.
-  return {
+  const status: Status = {
     identity,
     phase,
     clock,
@@ -177,6 +232,10 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
     asleep: state !== undefined && state.sleepMark !== null,
     counters: { alarms, calls, rows },
   };
+  const overload = member?.growth.overload ?? null;
+  if (member === null || (overload === null && member.splits.all.length === 0)) return status;
+  const split = member.splitter.status;
+  return { ...status, cuts: member.splits.cuts, ...(split && { split }), ...(overload && { overload }) };
 }
 
 /** Only a leader knows the state of its peers. */
@@ -195,20 +254,4 @@ function peersOf(member: Member): readonly PeerStatus[] {
     const lag = lastIndex - matchIndex;
     return { id, region, part, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
   });
-}
-
-/** Whether a request names a log of another group. The slots of a group never change, so any node knows that at once. */
-export function isForeign(request: Request, identity: Identity): boolean {
-  if (identity.groups === undefined) return false;
-  const { from, until } = slotsOf(identity);
-  return namesIn(request).some((name) => {
-    const slot = request.slot ?? slotOf(name);
-    return !systemLogs.includes(name) && (slot < from || slot >= until);
-  });
-}
-
-function namesIn(request: Request): readonly string[] {
-  if (request.kind === "command") return [request.command.name];
-  if (request.kind === "commands") return request.commands.map(({ name }) => name);
-  return request.kind === "query" && "name" in request.query ? [request.query.name] : [];
 }

@@ -1,8 +1,10 @@
+import { groupCounts } from "../log/slot.ts";
 import type { Options } from "../raft/types.ts";
 import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
 import { ELECTION_TIMEOUT_MS } from "../transport/time.ts";
 import type { ArchiveOptions } from "./archive/archiver.ts";
 import type { WriterOptions } from "./chores/writers.ts";
+import type { SplitOptions } from "./groups/growth.ts";
 
 /** The defaults of the variables. wrangler.toml has the same values, and explains them. */
 const defaults = {
@@ -16,6 +18,9 @@ const defaults = {
   SLEEP_AFTER_MS: "1000",
   TENANT_SHARE,
   STORAGE_MAX_BYTES: "10000000000",
+  GROUPS_MAX: "16",
+  SPLIT_WRITES_PER_SECOND: "300",
+  SPLIT_AFTER_MS: "180000",
   ARCHIVE_AFTER_BYTES: "",
   ARCHIVE_VOLUME_BYTES: "8388608",
 };
@@ -45,6 +50,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** How large the storage of a node can get, including a reserve that records don't use. */
   readonly storageBytesMax: number;
   readonly archive: ArchiveOptions;
+  readonly split: SplitOptions;
 }
 
 /** A new node takes about 100 kB. */
@@ -80,7 +86,22 @@ export function optionsFrom(given: Partial<NodeVars>): NodeOptions {
     followWriters: isOn("FOLLOW_WRITERS", vars.FOLLOW_WRITERS),
     writers: writerOptions(milliseconds("WRITERS_WINDOW_MS", vars.WRITERS_WINDOW_MS)),
     archive: archiveOptions(vars),
+    split: splitOptions(vars),
   };
+}
+
+function splitOptions({
+  GROUPS_MAX: max,
+  SPLIT_WRITES_PER_SECOND: rate,
+  SPLIT_AFTER_MS: after,
+}: NodeVars): SplitOptions {
+  const groupsMax = groupCounts.find((count) => String(count) === max);
+  if (groupsMax === undefined)
+    throw new RangeError(
+      `GROUPS_MAX must be one of ${groupCounts.join(", ")}, but is ${JSON.stringify(max)}`,
+    );
+  const writesPerSecond = whole("SPLIT_WRITES_PER_SECOND", rate, "writes");
+  return { groupsMax, writesPerSecond, afterMs: milliseconds("SPLIT_AFTER_MS", after) };
 }
 
 /** A volume is read in parts, so that a page does not need all of it. */

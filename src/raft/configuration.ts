@@ -124,8 +124,10 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
 export interface Identity {
   /** The name of its Raft group. With only one group, that is the name of the cluster. */
   readonly cluster: string;
-  /** How many groups share the logs of the cluster. Absent: one. Consensus does not use it. */
+  /** How many groups the cluster had at its bootstrap. Absent: one. Consensus does not use it. */
   readonly groups?: number;
+  /** Set for the first nodes of a group that is split off. Consensus does not use it. */
+  readonly origin?: Origin;
   readonly id: NodeId;
   /** Its region: a location hint. */
   readonly region: string;
@@ -135,6 +137,17 @@ export interface Identity {
   readonly configuration: Configuration;
   /** The index of that configuration; 0 at a bootstrap. */
   readonly configurationIndex: Index;
+}
+
+/** The plan from which a node of a new group is born (decision 25). */
+export interface Origin {
+  /** The name of the old group. */
+  readonly group: string;
+  /** The index of the plan in that group's log, and the group's `recoveryTerm` then. */
+  readonly index: Index;
+  readonly recoveryTerm: number;
+  /** The members to pull rows from, the best first. */
+  readonly members: readonly { readonly id: NodeId; readonly region: string }[];
 }
 
 /** Node `id` of a new cluster whose nodes 1, 2 … live in `regions`. */
@@ -162,7 +175,7 @@ export type Phase = "prepared" | "started";
  * the same number.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
-  const key = ({ cluster, groups = 1, id, region, regions, configuration }: Identity): string =>
+  const key = ({ cluster, groups = 1, id, region, regions, configuration, origin }: Identity): string =>
     JSON.stringify([
       cluster,
       groups,
@@ -171,6 +184,7 @@ export function isSameIdentity(a: Identity, b: Identity): boolean {
       regions,
       configuration.voters.includes(id),
       configuration.recoveryTerm,
+      origin && [origin.group, origin.index, origin.recoveryTerm],
     ]);
   return key(a) === key(b);
 }

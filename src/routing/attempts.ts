@@ -96,13 +96,14 @@ export class Attempts {
 
   /**
    * Whether an earlier attempt may have happened in spite of this refusal. A producer's epoch is checked before the leader looks
-   * for a duplicate batch. And the change that overtook a command may have come after the command's first attempt.
+   * for a duplicate batch. And the change that overtook a command may have come after the command's first attempt. So may the split
+   * that moved its log.
    */
   isInconclusive(answer: Answer): boolean {
     if (!this.#mayHaveHappened || answer.kind !== "outcome" || answer.outcome.kind !== "refused")
       return false;
     const { reason } = answer.outcome.refusal;
-    return reason === "stale-producer-epoch" || reason === "overtaken";
+    return reason === "stale-producer-epoch" || reason === "overtaken" || reason === "moved";
   }
 
   /** Notes why the last attempt failed. */

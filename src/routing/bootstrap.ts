@@ -12,7 +12,7 @@ import {
 } from "../raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { AccountLimit } from "../transport/account-limit.ts";
-import type { NodeAddress } from "../transport/calls.ts";
+import type { NodeAddress } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";

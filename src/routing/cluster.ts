@@ -2,8 +2,9 @@ import type { Env } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf, groupCounts, groupNameAt, SLOTS } from "../log/slot.ts";
+import type { Cut } from "../log/splits.ts";
 import type { Identity } from "../raft/configuration.ts";
-import type { NodeAddress } from "../transport/calls.ts";
+import type { NodeAddress } from "../transport/protocol.ts";
 import { isRegion } from "./regions.ts";
 
 /** The most nodes of a cluster. At its bootstrap their number is odd. */
@@ -15,8 +16,10 @@ export const NODES_MAX = 7;
  */
 export interface Cluster {
   readonly name: string;
-  /** How many groups the cluster has. For `main` this may be only a wish: `Roster.groups` has the true number. */
+  /** How many groups the cluster had at its bootstrap. For `main` this may be only a wish: `Roster.exact` has the true number. */
   readonly groups: number;
+  /** Set for a group that a split has made. It has no bootstrap. */
+  readonly isSplitOff?: true;
   /** The regions of its bootstrap. */
   readonly regions: readonly string[];
   /** The members of its bootstrap, or newer ones from the roster. */
@@ -29,10 +32,15 @@ export function clusterOf(name: string, regions: readonly string[], groups = 1):
   return { name, groups, regions, members };
 }
 
-/** The groups of a cluster, in the order of their slots. `groups` is their number. */
+/** The groups of a cluster at its bootstrap, in the order of their slots. `groups` is their number. */
 export function groupsOf({ name, regions, groups: wish }: Cluster, groups = wish): readonly Cluster[] {
   const nameAt = (at: number): string => groupNameAt(clusterNameOf(name), (at * SLOTS) / groups);
   return Array.from({ length: groups }, (_, at) => clusterOf(nameAt(at), regions, groups));
+}
+
+/** The group that a split has made in a cluster. */
+export function splitOff({ name, groups }: Cluster, { at, regions }: Cut): Cluster {
+  return { ...clusterOf(groupNameAt(clusterNameOf(name), at), regions, groups), isSplitOff: true };
 }
 
 /** The number of groups, as a node's identity has it. */

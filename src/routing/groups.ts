@@ -1,7 +1,7 @@
 import { Problem } from "../http/problem.ts";
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal } from "../log/outcome.ts";
-import { encodeAlias, SLOTS, slotOf } from "../log/slot.ts";
+import { encodeAlias, firstSlotOf, groupsMax, slotOf, slotOfLife } from "../log/slot.ts";
 import { createCommand } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
@@ -37,7 +37,7 @@ const aliasesMax = 10_000;
 export class Groups {
   readonly #router: Router;
   readonly #roster: Roster;
-  /** The slots of aliases, by the names of cluster and log. An alias never changes. */
+  /** The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one, but never nowhere. */
   readonly #aliases = new Map<string, number>();
 
   constructor(router: Router, roster: Roster) {
@@ -68,11 +68,16 @@ export class Groups {
     if (source === undefined) return send();
     // A fork always asks the group of its name, so that it writes an alias again that a forced recovery has lost.
     this.#aliases.delete(keyOf(this.#roster.groups(cluster) ?? [], command.name));
-    const outcome = await send();
-    const isAlone = this.#roster.groups(cluster)?.length === 1;
-    if (isAlone || refusalIn(outcome)?.reason !== "source-not-found") return outcome;
-    const refusal = await this.#joinSource(call, cluster, command.name, source);
-    return refusal === null ? send() : { kind: "refused", refusal };
+    let outcome = await send();
+    // If the groups are still the same after an attempt, no split has come between the name and its source.
+    for (let known = 1; refusalIn(outcome)?.reason === "source-not-found"; outcome = await send()) {
+      const { length } = this.#roster.groups(cluster) ?? [];
+      if (length <= known) break;
+      known = length;
+      const refusal = await this.#joinSource(call, cluster, command.name, source);
+      if (refusal !== null) return { kind: "refused", refusal };
+    }
+    return outcome;
   }
 
   /** Asks a node of the log's group. `build` makes the request of each attempt. Throws as `Router.query`. */
@@ -95,7 +100,7 @@ export class Groups {
 
   /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's group. */
   #mayLackAlias(cluster: Cluster, { consistency, minIndex }: QueryRequest): boolean {
-    return consistency === "local" && minIndex > 0 && this.#roster.groups(cluster)?.length !== 1;
+    return consistency === "local" && minIndex > 0 && this.#roster.hasSeveral(cluster);
   }
 
   /** Sends a request to the holder of a name, and follows its alias. */
@@ -105,7 +110,7 @@ export class Groups {
     name: string,
     send: (call: Call, holder: Holder) => Promise<A>,
   ): Promise<A> {
-    for (;;) {
+    for (let aliases = 0; ; ) {
       const { group, alias } = this.holder(cluster, name);
       try {
         const answer = await send(
@@ -114,13 +119,12 @@ export class Groups {
         );
         const slot = aliasIn(answer);
         if (slot === null) return answer;
-        if (alias !== null) throw new Error(`the alias of ${name} leads to another alias`);
+        if (++aliases > groupsMax) throw new Error(`the aliases of ${name} lead in a circle`);
         this.learn(cluster, name, slot);
       } catch (error) {
-        // A new isolate asks the first group, which says how many groups there are.
-        const isMoved = error instanceof Problem && error.kind === "moved";
+        // The group that refused has named its splits. A new isolate also learns so how many groups there are.
         const known = this.holder(cluster, name);
-        if (!isMoved || (known.group.name === group.name && known.alias === alias)) throw error;
+        if (!isMoved(error) || (known.group.name === group.name && known.alias === alias)) throw error;
       }
     }
   }
@@ -129,17 +133,16 @@ export class Groups {
   async #joinSource(call: Call, cluster: Cluster, name: string, source: string): Promise<Refusal | null> {
     const query = { kind: "describe", name: source } as const;
     const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-    const { result, alias: sourceAlias } = await this.query(call, cluster, source, () => request);
+    const { result } = await this.query(call, cluster, source, () => request);
     if (result.kind !== "description")
       return { reason: result.kind === "log-gone" ? "source-gone" : "source-not-found" };
-    // A plain log that has a former fork's name is not at its own slot.
-    const slot = sourceAlias ?? slotOf(source);
-    const groups = this.#roster.groups(cluster) ?? [];
-    const isJoined = (): boolean => this.holder(cluster, name).group === groupAt(groups, slot);
+    const slot = slotOfLife(result);
+    const groupOf = (at: number): Cluster => groupAt(this.#roster.groups(cluster) ?? [], at);
+    const isJoined = (): boolean => this.holder(cluster, name).group === groupOf(slot);
     if (isJoined()) return null;
-    const home = groupAt(groups, slotOf(name));
+    const home = groupOf(slotOf(name));
     // A name whose alias leads away never comes back.
-    if (home === groupAt(groups, slot)) return { reason: "name-taken" };
+    if (home === groupOf(slot)) return { reason: "name-taken" };
     // The log of the aliases counts towards no tenant's limits, and its creation overtakes no command.
     await this.#router.command({ ...call, carried: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
     const alias = {
@@ -149,7 +152,12 @@ export class Groups {
       value: encodeAlias(slot),
       expectedVersion: null,
     } as const;
-    const refusal = refusalIn(await this.#router.command(call, home, alias));
+    const refusal = await this.#router.command(call, home, alias).then(refusalIn, (error: unknown) => {
+      // A split has moved the name. The next attempt asks its new group.
+      if (isMoved(error)) return undefined;
+      throw error;
+    });
+    if (refusal === undefined) return null;
     if (refusal !== null && refusal.reason !== "moved") return refusal;
     this.learn(cluster, name, refusal?.slot ?? slot);
     return isJoined() ? null : { reason: "name-taken" };
@@ -160,10 +168,12 @@ const keyOf = ([first]: readonly Cluster[], name: string): string => `${first?.n
 
 /** The group that has a slot. */
 function groupAt(groups: readonly Cluster[], slot: number): Cluster {
-  const group = groups[Math.floor((slot * groups.length) / SLOTS)];
+  const group = groups.findLast(({ name }) => firstSlotOf(name) <= slot);
   if (group === undefined) throw new Error(`no group has the slot ${slot}`);
   return group;
 }
+
+const isMoved = (error: unknown): boolean => error instanceof Problem && error.kind === "moved";
 
 const refusalIn = (outcome: Outcome): Refusal | null => (isRefused(outcome) ? outcome.refusal : null);
 

@@ -5,18 +5,20 @@ import { clusterNameOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf, DoneAnswer, ResultOf } from "../transport/answers.ts";
-import type { NodeAddress } from "../transport/calls.ts";
 import type {
+  Answer,
   CommandRequest,
   CommandsRequest,
   Failure,
   MembersAnswer,
   MembersRequest,
+  NodeAddress,
   Query,
   QueryAnswer,
   QueryRequest,
   RecoverRefused,
   Request,
+  SplitRequest,
   TransferRequest,
 } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
@@ -75,7 +77,7 @@ export class Router {
   }
 
   /**
-   * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`, and
+   * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`, `moved`, and
    * `node-not-found` for a transfer. Of several commands, one that fails has its failure among the answers.
    */
   async toLeader<R extends LeaderRequest>(call: Call, cluster: Cluster, request: R): Promise<DoneAnswer<R>> {
@@ -97,6 +99,8 @@ export class Router {
         throw nodeNotFound(cluster.name, request.to);
       // A command that timed out was never accepted. It must not get the problem of a read that timed out.
       attempts.note(answer.reason === "timeout" ? "not-leader" : answer.reason, answer.limit);
+      // If an earlier attempt may have happened, before a split, this is `outcome-unknown`. The new group could not know that.
+      if (answer.reason === "moved") throw attempts.problem();
       const next = this.#hints.failed(present, this.#order(call, present), target, answer);
       if (isFinal(answer) || attempts.isDeleted(present.members.length)) throw attempts.problem();
       if (answer.reason === "outcome-unknown" && !isRepeatable) {
@@ -109,7 +113,7 @@ export class Router {
   }
 
   /**
-   * Asks one node after the other. `build` makes the request of each attempt. Throws `no-leader` and the problems
+   * Asks one node after the other. `build` makes the request of each attempt. Throws `no-leader`, `moved` and the problems
    * of full nodes.
    */
   async query<Q extends Query>(
@@ -129,6 +133,7 @@ export class Router {
       const target = { node, mayHandOn: true };
       const answer = await this.#ask(call, cluster, target, request, attemptMs);
       if (answer.kind !== "failure") return { ...answer, node: node.id };
+      if (answer.reason === "moved") throw failureProblem("moved", cluster.name);
       attempts.note(answer.reason === "outcome-unknown" ? "timeout" : answer.reason, answer.limit);
       // Another request may have learned of newer members meanwhile.
       const hasNewMembers = this.#roster.present(cluster) !== present;
@@ -150,7 +155,7 @@ export class Router {
     // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
     const isOfMain = clusterNameOf(cluster.name) === MAIN;
     const mayCreate = cluster.name === MAIN || (isOfMain && this.#roster.groups(cluster) !== null);
-    if (!mayCreate || !attempts.takeBootstrap()) return attempts.pause(isNamed);
+    if (!mayCreate || cluster.isSplitOff || !attempts.takeBootstrap()) return attempts.pause(isNamed);
     try {
       await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs());
     } catch (error) {
@@ -163,8 +168,7 @@ export class Router {
   }
 
   /**
-   * Asks one node, and learns the members and groups from its answer. A request without an answer may have happened. Throws the
-   * problem `moved`: then no node of this group can have served the request.
+   * Asks one node, and learns the members and groups from its answer. A request without an answer may have happened.
    */
   async #ask<R extends Request>(
     call: Call,
@@ -184,8 +188,9 @@ export class Router {
       );
       this.#silent.answered(node);
       if (members !== null) this.#roster.learn(cluster, members);
-      if (groups !== undefined || answer.kind !== "failure") this.#roster.learnGroups(cluster, groups ?? 1);
-      if (answer.kind === "failure" && answer.reason === "moved") throw failureProblem("moved", cluster.name);
+      const { cuts }: Answer = answer;
+      if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
+        this.#roster.learnGroups(cluster, groups ?? 1, cuts);
       return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
@@ -235,12 +240,13 @@ export class Router {
   }
 }
 
-type LeaderRequest = CommandRequest | CommandsRequest | TransferRequest | MembersRequest;
+type LeaderRequest = CommandRequest | CommandsRequest | TransferRequest | MembersRequest | SplitRequest;
 
 /** Whether a request that may have happened can be sent again. The leader refuses an empty change of the members. */
 function mayRepeat(request: LeaderRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
+  if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }
 

@@ -1,10 +1,10 @@
 import { MAIN } from "../http/scope.ts";
-import { clusterNameOf } from "../log/slot.ts";
+import { clusterNameOf, firstSlotOf, groupNameAt, SLOTS, type Slots } from "../log/slot.ts";
+import type { Cut } from "../log/splits.ts";
 import { type ConfigurationMark, compareMarks } from "../raft/configuration.ts";
 import { toIndex } from "../raft/types.ts";
-import type { NodeAddress } from "../transport/calls.ts";
-import type { Failure, Members } from "../transport/protocol.ts";
-import { type Cluster, groupsOf } from "./cluster.ts";
+import type { Failure, Members, NodeAddress } from "../transport/protocol.ts";
+import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
 
 /** The node to send a command to, and how. */
 export interface Target {
@@ -136,25 +136,54 @@ function lastIf(
  */
 export class Roster {
   readonly #newest = new Map<string, { readonly cluster: Cluster; readonly mark: ConfigurationMark }>();
-  /** The groups of each cluster, by the name of any of them. */
+  /** The groups of each cluster in the order of their slots, by the name of any of them. */
   readonly #groups = new Map<string, readonly Cluster[]>();
+  /** The groups whose split was cancelled. A node that lags, or was given up, may still report them. */
+  readonly #cancelled = new Set<string>();
 
-  /** All groups of a cluster. Null: no node of `main` has answered yet. The catalogue has the number for the other clusters. */
+  /**
+   * The known groups of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
+   * Null: no node of `main` has answered yet. The catalogue has the first groups of the other clusters.
+   */
   groups(cluster: Cluster): readonly Cluster[] | null {
     if (clusterNameOf(cluster.name) !== MAIN) this.learnGroups(cluster, cluster.groups);
     return this.#groups.get(cluster.name) ?? null;
   }
 
-  /** The same group, with the true number of groups, once one of its nodes has answered. */
-  exact(group: Cluster): Cluster {
-    return { ...group, groups: this.groups(group)?.length ?? group.groups };
+  /** Whether the cluster is known to have more than one group. */
+  hasSeveral(cluster: Cluster): boolean {
+    return (this.groups(cluster)?.length ?? 1) > 1;
   }
 
-  /** A node reported how many groups its cluster has. The number never changes. */
-  learnGroups(cluster: Cluster, count: number): void {
-    if (this.#groups.has(cluster.name)) return;
-    const groups = groupsOf(cluster, count);
-    for (const { name } of groups) this.#groups.set(name, groups);
+  /** The slots of a group, as far as its splits are known. */
+  slots(group: Cluster): Slots {
+    const from = firstSlotOf(group.name);
+    const later = (this.groups(group) ?? [])
+      .map(({ name }) => firstSlotOf(name))
+      .filter((slot) => slot > from);
+    return { from, until: later[0] ?? SLOTS };
+  }
+
+  /** The same group, with the true number of the bootstrap's groups, once one of its nodes has answered. */
+  exact(group: Cluster): Cluster {
+    return { ...group, groups: this.groups(group)?.[0]?.groups ?? group.groups };
+  }
+
+  /** A node reported how many groups its cluster had at the bootstrap, and the splits that it knows. */
+  learnGroups(cluster: Cluster, count: number, cuts: readonly Cut[] = []): void {
+    const known = this.#groups.get(cluster.name);
+    if (known !== undefined && cuts.length === 0) return;
+    const before = known ?? this.#groups.get(clusterNameOf(cluster.name)) ?? groupsOf(cluster, count);
+    const byName = new Map(before.map((group) => [group.name, group]));
+    for (const cut of cuts) {
+      const name = groupNameAt(clusterNameOf(cluster.name), cut.at);
+      if (cut.isCancelled) this.#cancelled.add(name);
+      if (!byName.has(name)) byName.set(name, splitOff({ ...cluster, groups: count }, cut));
+    }
+    const groups = [...byName.values()]
+      .filter(({ name }) => !this.#cancelled.has(name))
+      .sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
+    for (const name of byName.keys()) this.#groups.set(name, groups);
   }
 
   /**

@@ -3,7 +3,7 @@ import type { AppEnv } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { clusterNameIn } from "../http/scope.ts";
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
-import { groupIdOf } from "../log/slot.ts";
+import { firstSlotOf, groupIdOf } from "../log/slot.ts";
 import type { Command, Settings } from "../log/types.ts";
 import { type Index, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
@@ -99,26 +99,37 @@ const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshn
 });
 
 /**
- * Does some work in each group of a cluster, all at once. The results are in the order of the groups. A new isolate first works in
- * the first group of `main`, whose nodes say how many groups there are: `work` must ask one of them.
+ * Does some work in each group of a cluster, all at once. The results are in the order of the groups. `work` must ask a node of its
+ * group, whose answer names the groups that have split off. Then the work is done in those too. So no split can hide a log, but
+ * the results of two groups may have the same log.
  */
 export async function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
-  const { roster } = at.api;
-  const done = roster.groups(at.cluster) === null ? [await work(at)] : [];
-  const left = (roster.groups(at.cluster) ?? []).slice(done.length);
-  return [...done, ...(await Promise.all(left.map((cluster) => work({ ...at, cluster }))))];
+  const results = new Map<string, T>();
+  for (;;) {
+    const groups = at.api.roster.groups(at.cluster) ?? [at.cluster];
+    const left = groups.filter(({ name }) => !results.has(name));
+    if (left.length === 0) return groups.map(({ name }) => results.get(name) as T);
+    await Promise.all(left.map(async (cluster) => results.set(cluster.name, await work({ ...at, cluster }))));
+  }
 }
 
 /** A visit to the group with this id. Throws the problems `group-not-found` and `no-leader`. */
 export async function inGroup(at: Visit, id: string): Promise<Visit> {
-  const { roster } = at.api;
-  if (id === "0") return at;
-  if (roster.groups(at.cluster) === null) await askGroup(at, { kind: "ends", names: [] }, notOlderThan(0));
-  const groups = roster.groups(at.cluster) ?? [];
-  const cluster = groups.find(({ name }) => groupIdOf(name) === id);
-  if (cluster !== undefined) return { ...at, cluster };
-  const ids = groups.map(({ name }) => groupIdOf(name)).join(", ");
-  throw new Problem("group-not-found", `The cluster ${at.cluster.name} has no group ${id}, only: ${ids}.`);
+  const known = (): readonly Cluster[] => at.api.roster.groups(at.cluster) ?? [at.cluster];
+  const slot = firstSlotOf(`~${id}`);
+  // The nearest known group before it is an ancestor, or has the slots that it would have.
+  for (let asked: Cluster | undefined; ; ) {
+    const cluster = known().findLast(({ name }) => firstSlotOf(name) <= slot) ?? at.cluster;
+    if (groupIdOf(cluster.name) === id) return { ...at, cluster: id === "0" ? at.cluster : cluster };
+    if (cluster === asked) break;
+    asked = cluster;
+    await askGroup({ ...at, cluster }, { kind: "ends", names: [] }, newest);
+  }
+  const ids = known().map(({ name }) => groupIdOf(name));
+  throw new Problem(
+    "group-not-found",
+    `The cluster ${at.cluster.name} has no group ${id}, only: ${ids.join(", ")}.`,
+  );
 }
 
 /** The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`, and in a node `moved`. */

@@ -46,8 +46,10 @@ export const messageFormat: TailFormat = {
     const kept = onceForAll(messages, page, () => ({ tail, output: recordsOutput(tail, page) }));
     return kept.tail === tail ? kept.output : recordsOutput(tail, page);
   },
-  end: (tail, why, next) =>
-    textOf(why.kind === "dropped" ? { ...why, tail, resume: next } : { ...why, tail, next }),
+  end(tail, why, next) {
+    if (why.kind === "moved") return null;
+    return textOf(why.kind === "dropped" ? { ...why, tail, resume: next } : { ...why, tail, next });
+  },
 };
 
 /** Server-sent events; the credit counts their bytes. */

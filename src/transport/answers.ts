@@ -24,6 +24,8 @@ const answerKinds = {
   transfer: ["transferring"],
   members: ["members", "members-refused"],
   recover: ["members", "recover-refused"],
+  split: ["split", "split-refused"],
+  found: ["found"],
   query: ["result"],
 } as const satisfies Readonly<Record<Request["kind"], readonly Answer["kind"][]>>;
 
@@ -38,6 +40,7 @@ const resultKinds = {
   usage: ["usage"],
   quotas: ["quotas"],
   rows: ["rows"],
+  pull: ["pulled"],
   archived: ["archived"],
   export: ["exported", "log-not-found", "log-gone", "moved"],
 } as const satisfies Readonly<Record<Query["kind"], readonly QueryResult["kind"][]>>;

@@ -3,10 +3,9 @@
 import { isRefused } from "../log/outcome.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
-import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "./answers.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
-import type { Answer, Failure, FailureReason, Reply, Request } from "./protocol.ts";
+import type { Answer, Failure, FailureReason, NodeAddress, Reply, Request } from "./protocol.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
 import type { Status } from "./status.ts";
 import { type After, Clocks } from "./time.ts";
@@ -17,16 +16,6 @@ const graceMs = 500;
 
 /** How long a node has for a call that is not a request, such as for its status, ms. */
 const controlTimeoutMs = 5_000;
-
-/**
- * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region of a
- * removed node may be unknown, and is then empty. Such a node needs no hint, because it was placed already.
- */
-export interface NodeAddress {
-  readonly cluster: string;
-  readonly id: NodeId;
-  readonly region: string;
-}
 
 /** The paths that a node's object serves; no route from outside leads to them. */
 export const paths = {

@@ -170,6 +170,7 @@ export function resultCostMs(result: QueryResult): number {
         Math.max(0, result.next - result.from) * costMs.value
       );
     case "rows":
+    case "pulled":
     case "archived":
       return rowsCostMs(result.entries.map(({ data }) => data));
     case "documents":

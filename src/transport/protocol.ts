@@ -1,12 +1,24 @@
 import type { Limits, Quota, Usage } from "../log/documents.ts";
 import type { Outcome } from "../log/outcome.ts";
+import type { Slots } from "../log/slot.ts";
+import type { Cut } from "../log/splits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../log/types.ts";
 import type { Document } from "../log/view.ts";
-import type { Configuration } from "../raft/configuration.ts";
+import type { Configuration, Identity, Origin } from "../raft/configuration.ts";
 import type { ChangeRefusal, MembersChange, RecoveryRefusal } from "../raft/membership.ts";
 import type { Asker } from "../raft/state.ts";
 import type { Entry, Index, NodeId } from "../raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
+
+/**
+ * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region of a
+ * removed node may be unknown, and is then empty. Such a node needs no hint, because it was placed already.
+ */
+export interface NodeAddress {
+  readonly cluster: string;
+  readonly id: NodeId;
+  readonly region: string;
+}
 
 /** A request to a node, from the Worker or from a follower on the Worker's behalf. */
 export type Request = Carried &
@@ -21,6 +33,8 @@ export type Request = Carried &
     | TransferRequest
     | MembersRequest
     | RecoverRequest
+    | SplitRequest
+    | FoundRequest
     | QueryRequest
   );
 
@@ -80,6 +94,25 @@ export interface RecoverRequest {
   readonly lost: readonly NodeId[];
 }
 
+/** Asks the leader to plan a split of its group, or to cancel the split at a slot. */
+export interface SplitRequest {
+  readonly kind: "split";
+  /** `acceptsLoss`: cancel the split even if it is in doubt. */
+  readonly cancel?: { readonly at: number; readonly acceptsLoss: boolean };
+}
+
+/** The leader of a group that splits calls a node of the new group. The node answers once it has the rows up to `index`. */
+export interface FoundRequest {
+  readonly kind: "found";
+  /** A node without an identity takes this one, but only before the step `split`. */
+  readonly identity: Identity;
+  readonly isSplit: boolean;
+  /** The old group's present members and `recoveryTerm`, and one of its committed entries. */
+  readonly members: Origin["members"];
+  readonly recoveryTerm: number;
+  readonly index: Index;
+}
+
 /** A query, which any node answers from its own rows. */
 export interface QueryRequest<Q extends Query = Query> {
   readonly kind: "query";
@@ -99,6 +132,7 @@ export type Query =
   | LogsQuery
   | DocumentsQuery
   | RowsQuery
+  | PullQuery
   | ArchivedQuery
   | ExportQuery
   | UsageQuery
@@ -159,6 +193,12 @@ export interface RowsQuery {
   readonly countMax: number;
 }
 
+/** The rows after an index that the new group of the split at a slot needs. */
+export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
+  readonly kind: "pull";
+  readonly at: number;
+}
+
 /** Batches of one life of a log that are in volumes, for a backup. */
 export interface ArchivedQuery {
   readonly kind: "archived";
@@ -185,17 +225,56 @@ export interface UsageQuery {
   readonly after: string | null;
 }
 
-export type Answer =
-  | OutcomeAnswer
-  | OutcomesAnswer
-  | { readonly kind: "read-index"; readonly index: Index }
-  /** The leader has begun to hand over, or is the target itself. The status shows the result. */
-  | { readonly kind: "transferring" }
-  | MembersAnswer
-  | MembersRefused
-  | RecoverRefused
-  | QueryAnswer
-  | Failure;
+/** What any answer can carry. It stays with the answer when a follower passes that on. */
+interface Mapped {
+  /** The committed splits that the node knew when it answered. Absent: none. */
+  readonly cuts?: readonly Cut[];
+}
+
+export type Answer = Mapped &
+  (
+    | OutcomeAnswer
+    | OutcomesAnswer
+    | { readonly kind: "read-index"; readonly index: Index }
+    /** The leader has begun to hand over, or is the target itself. The status shows the result. */
+    | { readonly kind: "transferring" }
+    | MembersAnswer
+    | MembersRefused
+    | RecoverRefused
+    | SplitAnswer
+    | FoundAnswer
+    | QueryAnswer
+    | Failure
+  );
+
+/** The plan or its cancellation is committed. Or it was refused, and nothing was written. */
+export type SplitAnswer =
+  | { readonly kind: "split"; readonly at: number }
+  | { readonly kind: "split-refused"; readonly reason: SplitRefusal };
+
+export type SplitRefusal =
+  | "split-under-way"
+  /** The group has so few slots that the cluster could get more than 16 groups. */
+  | "too-many-groups"
+  /** The members are changing. */
+  | "change-under-way"
+  /** A member has been silent for long. A split needs all members. */
+  | "members-silent"
+  /** There is no split at that slot that can still be cancelled. */
+  | "no-such-split"
+  /** The split is in doubt after a forced recovery, and the request does not accept a loss. */
+  | "in-doubt";
+
+/** How far a node of a new group is. */
+export interface FoundAnswer {
+  readonly kind: "found";
+  /** `given-up`: it will never be born from this plan. `absent`: it has lost its storage. */
+  readonly state: "pulling" | "born" | "given-up" | "absent";
+  /** While it pulls: it has the rows up to this index. */
+  readonly upTo: number;
+  /** Once it is born: the members of its committed configuration. */
+  readonly members?: readonly NodeId[];
+}
 
 export interface OutcomeAnswer<O extends Outcome = Outcome> {
   readonly kind: "outcome";
@@ -240,6 +319,7 @@ export type QueryResult =
   | Logs
   | Documents
   | Rows
+  | Pulled
   | Archived
   | Exported
   | UsagePart
@@ -260,7 +340,7 @@ export interface NoLog {
   readonly kind: "log-not-found" | "log-gone";
 }
 
-/** The name has an alias: its logs are in the group that has `slot`. */
+/** The name has an alias, or a log that a split has moved: the group that has `slot` knows more. */
 export interface Moved {
   readonly kind: "moved";
   readonly slot: number;
@@ -335,6 +415,19 @@ export interface Rows {
   readonly upTo: Index;
   /** Some records are in the archive, and so in no row. */
   readonly isArchived: boolean;
+  /** The slots of the group as of the answer's index. Rows of logs with other slots are left over from a split. */
+  readonly slots: Slots;
+}
+
+/** The next rows for a node of a new group. */
+export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
+  readonly kind: "pulled";
+  /** The first leader of the new group, if the last row is the step `split`; else null. */
+  readonly leader: NodeId | null;
+  /** The split is cancelled or released, or there is none. */
+  readonly isOver: boolean;
+  /** The last forced recovery that the node knows: see `Configuration`. */
+  readonly recoveryTerm: number;
 }
 
 /** Archived batches, except those that no reader can ask for any more. */
@@ -429,6 +522,6 @@ export interface Members {
 export interface Reply<A extends Answer = Answer> {
   readonly answer: A;
   readonly members: Members | null;
-  /** How many groups the node's cluster has. Absent: one, or the node belongs to no cluster. */
+  /** How many groups the node's cluster had at its bootstrap. Absent: one, or the node belongs to no cluster. */
   readonly groups?: number | undefined;
 }

@@ -1,3 +1,4 @@
+import type { Cut } from "../log/splits.ts";
 import type { Configuration, Identity, Part, Phase } from "../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../raft/types.ts";
 
@@ -31,8 +32,33 @@ export interface Status {
   readonly clock: number;
   readonly asleep: boolean;
   readonly counters: Counters;
+  /** The committed splits that the node knows. Absent: none. */
+  readonly cuts?: readonly Cut[];
+  /** Absent: no split is under way. */
+  readonly split?: SplitStatus;
+  /** Only a leader reports it. Absent: the group is over no mark, or will split. */
+  readonly overload?: Overload;
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
+}
+
+/** A split that is under way. */
+export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
+  /**
+   * `copying`: the new group's nodes copy rows, and the old group serves all logs. `founding`: the logs have moved, and not all new
+   * nodes have started. `clearing`: the group deletes its copies of the other group's logs. `in-doubt`: a forced recovery has
+   * interrupted the split.
+   */
+  readonly step: "copying" | "founding" | "clearing" | "in-doubt";
+  /** The nodes of the new group that the leader waits for. */
+  readonly waitsFor: readonly NodeId[];
+}
+
+/** Why a group does not split by itself, although its load or its storage is over the mark. */
+export interface Overload {
+  readonly mark: "load" | "storage";
+  /** `uneven`: one half of the slots has most of it, as with one busy log. `groups-max`: `GROUPS_MAX` forbids it. */
+  readonly reason: "uneven" | "groups-max";
 }
 
 /** A member as its leader sees it. A node that is just leaving is also reported. */

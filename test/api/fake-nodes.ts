@@ -1,7 +1,8 @@
 import { decide } from "../../src/log/decide.ts";
 import { isRefused, type Outcome } from "../../src/log/outcome.ts";
+import { firstSlotsOf } from "../../src/log/slot.ts";
 import type { Command } from "../../src/log/types.ts";
-import { isForeign } from "../../src/node/node.ts";
+import { isForeign } from "../../src/node/groups/splits.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
 import {
   bootstrapIdentity,
@@ -18,12 +19,13 @@ import type { AskOptions, Nodes } from "../../src/routing/world.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
-import type { Deletion, NodeAddress } from "../../src/transport/calls.ts";
+import type { Deletion } from "../../src/transport/calls.ts";
 import type {
   Answer,
   Failure,
   FailureReason,
   Members,
+  NodeAddress,
   OutcomeAnswer,
   QueryRequest,
   Reply,
@@ -216,7 +218,7 @@ export class FakeNodes implements Nodes {
       return failure("cluster-deleted", null);
     const node = this.#nodes.get(nameOf(address));
     if (node?.phase !== "started") return failure("no-such-cluster", null);
-    if (isForeign(request, node.identity)) return failure("moved", null);
+    if (isForeign(request, firstSlotsOf(node.identity))) return failure("moved", null);
     if (this.#isOut(address)) return failure("not-leader", leader);
     if (request.kind === "recover") return this.#recover(address, request.lost, leader);
     if (request.kind === "query" && request.consistency === "local") return this.#query(address, request);
@@ -236,6 +238,7 @@ export class FakeNodes implements Nodes {
       outcome: this.#carryOut(address.cluster, command),
     });
     if (request.kind === "command") return decided(request.command);
+    if (request.kind !== "commands") throw new Error("fake nodes don't split");
     // As in a real leader, all steps of a restore after a refused one get its refusal.
     let undone: OutcomeAnswer | null = null;
     const answers = request.commands.map((command) => {
@@ -294,10 +297,12 @@ export class FakeNodes implements Nodes {
     return this.refusesTransfers || this.down.has(`${cluster}/${to}`);
   }
 
-  #query({ cluster }: NodeAddress, { query }: QueryRequest): Answer {
-    const storage = this.#log(cluster);
+  #query(address: NodeAddress, { query }: QueryRequest): Answer {
+    const storage = this.#log(address.cluster);
     const index = lastIndexOf(storage);
-    return { kind: "result", result: evaluate(query, storage, index), index };
+    if (query.kind === "pull") throw new Error("fake nodes don't split");
+    const slots = firstSlotsOf(this.#nodes.get(nameOf(address))?.identity ?? address);
+    return { kind: "result", result: evaluate(query, storage, index, undefined, slots), index };
   }
 
   #carryOut(cluster: string, command: Command): Outcome {

@@ -62,6 +62,7 @@ export class SmallArchive {
   }
 
   ask<Q extends Query>(query: Q, upTo: Index): ResultOf<Q> {
+    if (query.kind === "pull") throw new Error("nothing splits here");
     for (;;) {
       const result = resultOf(query, this.storage, upTo, this.#shelf);
       if (!(result instanceof PartsMissing)) return result as ResultOf<Q>;

@@ -6,7 +6,7 @@ import type { Message } from "../../src/raft/messages.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import type { Ballast } from "../../src/storage/database.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
+import type { Answer, NodeAddress, Request } from "../../src/transport/protocol.ts";
 import { UnsyncedDatabase } from "../storage/unsynced-database.ts";
 
 interface Timer {
@@ -48,6 +48,10 @@ export class FakeHost implements Host {
   forward(_to: NodeId, request: Request, _timeoutMs: number, answer: (answer: Answer | null) => void): void {
     this.forwarded.push(request);
     answer(null);
+  }
+
+  ask(_to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
+    this.forward(0, request, timeoutMs, answer);
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {

@@ -10,13 +10,12 @@ import { toIndex } from "../../src/raft/types.ts";
 import {
   askNode,
   linkTo,
-  type NodeAddress,
   nodeStatus,
   prepareNode,
   startNode,
   tellDeletion,
 } from "../../src/transport/calls.ts";
-import type { Answer, Page, Request } from "../../src/transport/protocol.ts";
+import type { Answer, NodeAddress, Page, Request } from "../../src/transport/protocol.ts";
 import type { Status } from "../../src/transport/status.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 

@@ -6,7 +6,6 @@ import { invalidParameter } from "../../http/validation.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
-import { slotsOf } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
@@ -132,7 +131,7 @@ export class BackupSource {
       requireOneHistory();
     }
     requireOneHistory();
-    const slots = slotsOf({ cluster: cluster.name, groups: api.roster.exact(cluster).groups });
+    const { slots } = page.result;
     yield encodePart({ kind: "end", index: page.index, at: api.world.now(), slots });
   }
 

@@ -10,8 +10,7 @@ import { type Cluster, inIdentity, NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { regions } from "../../routing/regions.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
-import type { NodeAddress } from "../../transport/calls.ts";
-import type { MembersAnswer, MembersRefused } from "../../transport/protocol.ts";
+import type { MembersAnswer, MembersRefused, NodeAddress } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { reachGroup } from "./surveys.ts";
 

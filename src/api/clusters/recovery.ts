@@ -9,8 +9,7 @@ import { leaveSigns, survey } from "../../routing/bootstrap.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
-import type { NodeAddress } from "../../transport/calls.ts";
-import type { Failure, RecoverRefused } from "../../transport/protocol.ts";
+import type { Failure, NodeAddress, RecoverRefused } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { reachGroup } from "./surveys.ts";
 

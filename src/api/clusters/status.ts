@@ -7,8 +7,8 @@ import { json, queryWith, route } from "../../routing/api-route.ts";
 import { membersFound, type Survey } from "../../routing/bootstrap.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
-import type { NodeAddress } from "../../transport/calls.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
+import type { NodeAddress } from "../../transport/protocol.ts";
 import type { PeerStatus, Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { reachGroup, type Surveyed, surveyGroup, surveyGroups } from "./surveys.ts";
@@ -38,7 +38,7 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
   const { configuration, members, ...state } = stateOf(shown);
   return {
     name: cluster.name,
-    ...(api.roster.exact(cluster).groups > 1 && { group: groupIdOf(shown.group.name) }),
+    ...(api.roster.hasSeveral(cluster) && { group: groupIdOf(shown.group.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
     stopped_subscriptions: Object.keys(delays?.stopped.longest ?? {}),

@@ -2,7 +2,7 @@ import { groupIdOf } from "../../log/slot.ts";
 import { groupsSeen, membersFound, type Survey, statusOf, survey } from "../../routing/bootstrap.ts";
 import { type Cluster, groupsOf } from "../../routing/cluster.ts";
 import { inGroup, leftMs, type Visit } from "../../routing/visit.ts";
-import type { NodeAddress } from "../../transport/calls.ts";
+import type { NodeAddress } from "../../transport/protocol.ts";
 
 /** A group, and what its nodes report. */
 export interface Surveyed {

@@ -213,7 +213,7 @@ async function counted(at: Visit, prefix: string, parts: number, fresh: Freshnes
   const [document] = result.kind === "documents" ? result.documents : [];
   const { appendsPerSecond, ...others } = document?.key === prefix ? decodeLimits(document.value) : noLimits;
   const limits = { appends_per_second: appendsPerSecond, ...others };
-  const share = Math.floor(parts / at.api.roster.exact(at.cluster).groups);
+  const share = Math.floor(parts / (at.api.roster.groups(at.cluster)?.length ?? at.cluster.groups));
   // An index means something only in its own group.
   const used = await inEachGroup(at, (group) =>
     usedIn(group, prefix, share, group.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),

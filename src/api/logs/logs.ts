@@ -177,7 +177,9 @@ async function listed(at: Visit, query: Listing, limit: number, options: Freshne
   const share = Math.min(limit, Math.ceil((1.5 * limit) / groups) + 10);
   const lists = await inEachGroup(at, (group) => listedIn(group, query, share, options));
   const [next = null] = lists.flatMap(({ next }) => next ?? []).sort();
-  const logs = lists.flatMap(({ logs }) => logs).filter(({ name }) => next === null || name <= next);
+  // A log that a split has just moved may be in two lists. The later group has its newer state.
+  const byName = new Map(lists.flatMap(({ logs }) => logs).map((log) => [log.name, log]));
+  const logs = [...byName.values()].filter(({ name }) => next === null || name <= next);
   return { logs: logs.sort((a, b) => (a.name < b.name ? -1 : 1)), next };
 }
 

@@ -7,7 +7,6 @@ import { Problem } from "../../http/problem.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
-import { slotsOf } from "../../log/slot.ts";
 import { route } from "../../routing/api-route.ts";
 import type { Cluster } from "../../routing/cluster.ts";
 import { ask, askGroup, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
@@ -37,9 +36,8 @@ export const openSession = route({
     const at = await visit();
     // A tenant must not learn where the logs of others are.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
-    const cluster = api.roster.exact(await groupOf(at, log));
-    const { name, groups } = cluster;
-    const terms = groups === 1 ? {} : { group: { ...slotsOf({ cluster: name, groups }), log } };
+    const cluster = await groupOf(at, log);
+    const terms = api.roster.hasSeveral(cluster) ? { group: { ...api.roster.slots(cluster), log } } : {};
     return openSocket({ ...at, cluster }, { face: "session", grant, protocol, position: null, ...terms });
   },
 });
@@ -52,7 +50,7 @@ async function groupOf(at: Visit, log: string | null): Promise<Cluster> {
   }
   const query = { kind: "describe", name: log } as const;
   const { result, group } = await ask(at, query, notOlderThan(0));
-  if (result.kind !== "log-not-found" || at.api.roster.exact(group).groups === 1) return group;
+  if (result.kind !== "log-not-found" || !at.api.roster.hasSeveral(group)) return group;
   // A node that lags may not know an alias. A client that was told `moved` would then come back to the same group.
   return (await ask(at, query, newest)).group;
 }

@@ -1,7 +1,7 @@
 import { archival, nameOf, nextVolume } from "../../log/archive.ts";
 import { concat } from "../../log/bytes.ts";
 import { checksumOf, encodePart, isIntactPart } from "../../log/entry-codec.ts";
-import { slotOfLife } from "../../log/slot.ts";
+import { holds, slotOfLife } from "../../log/slot.ts";
 import type { Span } from "../../log/sweep.ts";
 import {
   type ArchiveRule,
@@ -132,7 +132,8 @@ export class Archiver {
 
   #spanOf(name: string, view: LogView): Due | null {
     const life = view.life(name);
-    if (life === null || life.deleted) return null;
+    const { raft, splits } = this.#parts;
+    if (life === null || life.deleted || !holds(splits.slotsAt(raft.state.lastIndex), life)) return null;
     const subject = { life, tail: view.tail(life.id), view, now: this.#parts.host.now() };
     const span = nextVolume(subject, this.#options.rule, this.#options.volumeBytes);
     return span && { ...span, slot: slotOfLife(life) };

@@ -1,5 +1,5 @@
-import { folderOf, folderOfSlot, isObsolete } from "../../log/archive.ts";
-import { SLOTS, slotOfLife } from "../../log/slot.ts";
+import { folderOf, folderOfSlot, isObsolete, parseName } from "../../log/archive.ts";
+import { holds, type Slots, slotOfLife } from "../../log/slot.ts";
 import type { LogId } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
@@ -58,7 +58,8 @@ export class Reclaimer {
     const now = this.#parts.now();
     if (now >= this.#patrolAt) {
       this.#patrolAt = now + this.#options.patrolMs;
-      this.#patrol ??= folderOfSlot(Math.floor(this.#parts.host.random() * SLOTS));
+      const { from, until } = this.#parts.splits.slotsAt(commitIndex);
+      this.#patrol ??= folderOfSlot(from + Math.floor(this.#parts.host.random() * (until - from)));
       this.#places.add(this.#patrol);
     }
     if (!this.#isBusy && now >= this.#dueAt) this.#goOn();
@@ -68,10 +69,10 @@ export class Reclaimer {
     const upTo = this.#heldByAll();
     if (upTo === null || upTo <= after) return;
     this.#seen = upTo;
-    const { storage } = this.#parts;
+    const { storage, splits } = this.#parts;
     const view = storage.view(upTo);
     for (const log of storage.freed(after, upTo))
-      for (const folder of foldersOf(log, view)) this.#places.add(folder);
+      for (const folder of foldersOf(log, view, splits.slotsAt(upTo))) this.#places.add(folder);
   }
 
   #goOn(): void {
@@ -90,12 +91,19 @@ export class Reclaimer {
     const obsolete = this.#obsoleteOf(names);
     const done = (): void => {
       this.#places.delete(place);
-      if (place === this.#patrol) this.#patrol = last;
+      if (place === this.#patrol) this.#patrol = this.#patrolAfter(last);
       if (last !== "" && obsolete.includes(last)) this.#places.add(last);
       this.#goOn();
     };
     if (obsolete.length === 0) done();
     else this.#parts.store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
+  }
+
+  /** Where a patrol goes on after an object's name. It begins again once it has passed the group's slots. */
+  #patrolAfter(last: string): string {
+    const { from, until } = this.#parts.splits.slotsAt(this.#parts.raft.state.commitIndex);
+    const isWithin = last !== "" && (parseName(last)?.slot ?? from) < until;
+    return isWithin ? last : from === 0 ? "" : folderOfSlot(from);
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
@@ -106,16 +114,21 @@ export class Reclaimer {
     if (term === null) return [];
     const view = storage.view(index);
     const known = new Map<LogId, number>();
-    return names.filter((name) => isObsolete(name, view, index, term, known));
+    const slots = this.#parts.splits.slotsAt(index);
+    return names.filter((name) => isObsolete(name, view, index, term, known, slots));
   }
 
-  /** The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. */
+  /**
+   * The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. Or the group
+   * has committed nothing since it was split off: then a forced recovery of the old group can still cancel it.
+   */
   #heldByAll(): Index | null {
     const { role, commitIndex, snapshot } = this.#parts.raft.state;
     if (role.name !== "leader") return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
-    return index < snapshot.index ? null : index;
+    const { bornAt } = this.#parts.splits;
+    return index < snapshot.index || (bornAt > 0 && index <= bornAt) ? null : index;
   }
 
   #pause(): void {
@@ -125,10 +138,11 @@ export class Reclaimer {
 }
 
 /** The folders that hold volumes of a log or of its sources. A patrol finds the folders of lives that have no rows left. */
-function foldersOf(log: LogId, view: LogView): readonly string[] {
+function foldersOf(log: LogId, view: LogView, slots: Slots): readonly string[] {
   const sources = view.lifeOf(log)?.state.fork?.lineage ?? [];
   return [log, ...sources.map((source) => source.log)].flatMap((holder) => {
     const life = view.lifeOf(holder);
-    return life !== null && life.state.archived > life.state.start ? folderOf(slotOfLife(life), holder) : [];
+    const hasVolumes = life !== null && life.state.archived > life.state.start && holds(slots, life);
+    return hasVolumes ? folderOf(slotOfLife(life), holder) : [];
   });
 }

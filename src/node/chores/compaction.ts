@@ -2,6 +2,8 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";
+import type { Splits } from "../groups/splits.ts";
+import type { NodeParts } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
 
 /** How often a node checks for trimmed or deleted records, ms. */
@@ -14,6 +16,7 @@ const lookEveryMs = 10_000;
 export class Compaction {
   readonly #raft: Raft;
   readonly #storage: Storage;
+  readonly #splits: Splits;
   readonly #options: NodeOptions;
   readonly #tail: Tail;
   /** The index up to which no dead rows are left. */
@@ -22,7 +25,8 @@ export class Compaction {
   #freeing = toIndex(0);
   #lookAt = 0;
 
-  constructor(raft: Raft, storage: Storage, options: NodeOptions) {
+  constructor({ raft, storage, splits }: NodeParts, options: NodeOptions) {
+    this.#splits = splits;
     this.#raft = raft;
     this.#storage = storage;
     this.#options = options;
@@ -64,7 +68,8 @@ export class Compaction {
   /**
    * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made records dead. Also, a tail
    * that has grown to twice its limit, in entries or in bytes, is cut back to the limit. One committed entry always stays,
-   * however large, because a restarted node learns from it what is committed.
+   * however large, because a restarted node learns from it what is committed. Until a split is released, its new
+   * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
    */
   #tailStart(commitIndex: Index): Index {
     const { snapshot } = this.#raft.state;
@@ -72,7 +77,8 @@ export class Compaction {
     const isLong = commitIndex - snapshot.index > 2 * tailEntries;
     const byEntries = isLong ? commitIndex - tailEntries : 0;
     const byBytes = this.#tail.bytes > 2 * tailBytes ? this.#tail.before(tailBytes) : 0;
-    return toIndex(Math.min(commitIndex - 1, Math.max(byEntries, byBytes, this.#freeing)));
+    const held = this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex;
+    return toIndex(Math.min(commitIndex - 1, held, Math.max(byEntries, byBytes, this.#freeing)));
   }
 
   /** Whether the node may sleep: even with the whole log committed, nothing would be left to compact or to remove. */

@@ -29,6 +29,8 @@ export interface Notes {
   readonly exhausted?: readonly NodeId[];
   /** The usage of tenants, by prefix. */
   readonly counts?: readonly (readonly [string, Count])[];
+  /** Since when the storage is over the mark for a split, and its size when a split would not have helped. */
+  readonly large?: readonly [number, number];
   /** Whether the deliverer has heard of all changes. */
   readonly isHeard?: boolean;
 }

@@ -1,7 +1,7 @@
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index } from "../../raft/types.ts";
-import type { Host } from "../host.ts";
+import type { Host, NodeParts } from "../host.ts";
 import type { Notes } from "./notes.ts";
 
 /** Delay before another try, if the deliverer could not be told, ms. */
@@ -29,6 +29,8 @@ export class Notifier {
   readonly #raft: Raft;
   readonly #host: Host;
   readonly #answered: () => void;
+  /** Only the first group has the subscriptions. In a later one, their log shows that the cluster has had some. */
+  readonly #isFirstGroup: boolean;
   /** The last entry that the deliverer has heard of. Null: this node has told the deliverer nothing in this term. */
   #heard: Index | null = null;
   /** The term in which this node leads; 0: it does not lead. */
@@ -43,11 +45,12 @@ export class Notifier {
   /** When to tell again, or to check whether the last notification was lost, ms since the epoch. */
   #againAt: number | null = null;
 
-  /** `answered` is called when the deliverer has answered, or can't be reached. It must cause a `review`. */
-  constructor(raft: Raft, host: Host, notes: Notes, answered: () => void) {
+  /** The deliverer's answer, or its absence, causes a cycle and so a `review`. */
+  constructor({ raft, host, splits, enter }: NodeParts, notes: Notes) {
     this.#raft = raft;
     this.#host = host;
-    this.#answered = answered;
+    this.#answered = () => enter(() => {});
+    this.#isFirstGroup = splits.slotsAt(raft.state.lastIndex).from === 0;
     if (notes.isHeard !== true) return;
     const { currentTerm, commitIndex } = raft.state;
     this.#begin(currentTerm, commitIndex);
@@ -112,7 +115,9 @@ export class Notifier {
     const range = { prefix: SUBSCRIPTION_PREFIX, after: null, limit: 1, upTo: commitIndex };
     let removed = 0;
     const isThere =
-      life !== null && storage.documents({ ...range, log: life.id, onRemoved: () => removed++ }).length > 0;
+      life !== null &&
+      (!this.#isFirstGroup ||
+        storage.documents({ ...range, log: life.id, onRemoved: () => removed++ }).length > 0);
     if (removed > removedMax) this.#looksAt = this.#host.now() + lookPauseMs;
     const isFinal = commitIndex >= this.#lookIndex;
     if (isThere || isFinal) this.#isWatched = isThere;

@@ -6,7 +6,8 @@ import type { Storage } from "../../storage/contract.ts";
 import type { Ballast } from "../../storage/database.ts";
 import { askNode, linkTo, type NodeLink, sendMessages } from "../../transport/calls.ts";
 import { NewsLink } from "../../transport/deliverer.ts";
-import type { Answer, Request } from "../../transport/protocol.ts";
+import type { Answer, NodeAddress, Request } from "../../transport/protocol.ts";
+import type { NodeCall } from "../../transport/request-codec.ts";
 import { Clock, Deadlines } from "../../transport/time.ts";
 import { TransportError } from "../../transport/transport-error.ts";
 import { Bucket } from "../archive/bucket.ts";
@@ -41,10 +42,12 @@ const lingerMs = 100;
 
 /**
  * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments can share a bucket
- * even if their clusters have the same name.
+ * even if their clusters have the same name. All groups of a cluster have the same prefix, so that a split moves no object.
  */
-export const archivePrefix = (nodes: DurableObjectNamespace, cluster: string): string =>
-  `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
+export function archivePrefix(nodes: DurableObjectNamespace, group: string): string {
+  const cluster = clusterNameOf(group);
+  return `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
+}
 
 /** The world around a node in a Durable Object, whose output gate holds back what must not leave too early. */
 export class ObjectHost implements Host {
@@ -104,9 +107,22 @@ export class ObjectHost implements Host {
   }
 
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
+    this.#ask(this.#linkTo(to), request, { timeoutMs, forwarded: true }, answer);
+  }
+
+  ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
+    const link = linkTo(this.#parts.nodes, to, this.#deadlines.after);
+    this.#ask(link, request, { timeoutMs, forwarded: false }, answer);
+  }
+
+  #ask(
+    link: NodeLink,
+    request: Request,
+    terms: Pick<NodeCall, "timeoutMs" | "forwarded">,
+    answer: (answer: Answer | null) => void,
+  ): void {
     const { guard, counters } = this.#parts;
-    const options = { timeoutMs, forwarded: true, knownIndex: null, knownRecoveryTerm: 0 };
-    counters.until(askNode(this.#linkTo(to), request, options)).then(
+    counters.until(askNode(link, request, { ...terms, knownIndex: null, knownRecoveryTerm: 0 })).then(
       (reply) => guard(() => answer(reply.answer)),
       () => guard(() => answer(null)),
     );

@@ -293,6 +293,7 @@ export class FanOut {
 /** Why the subscriber can't get more records; null: it can. */
 function endBefore({ position }: Subscriber, result: QueryResult | null): TailEnd | null {
   if (result === null) return { kind: "unreadable" };
+  if (result.kind === "moved") return { kind: "moved" };
   if (result.kind !== "page" || result.log !== position.log) return { kind: "deleted" };
   return result.earliest > position.next ? { kind: "trimmed", earliest: result.earliest } : null;
 }

@@ -1,12 +1,12 @@
 import { storedQuotas } from "../../log/documents.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
-import { aliasOf } from "../../log/slot.ts";
+import { allSlots, holds, isWhole, movedTo, type Slots } from "../../log/slot.ts";
 import { isIncomplete } from "../../log/state.ts";
 import type { Span } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
 import { firstNeeded, isHeld, type Life, type LogView } from "../../log/view.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
-import type { DocumentRange, LogHead, Room, Storage } from "../../storage/contract.ts";
+import type { DocumentRange, LogHead, NameRange, Room, Storage } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
 import type {
   Archived,
@@ -22,6 +22,7 @@ import type {
   Page,
   PageQuery,
   PageStart,
+  PullQuery,
   Query,
   QueryResult,
   Rows,
@@ -45,16 +46,17 @@ const emptyCache = new PartCache(null);
 
 /**
  * Answers a query as of `upTo`, from the node's rows and cached parts of volumes. Returns `PartsMissing` if more parts must
- * be fetched first. Throws `StorageError` if this copy is damaged.
+ * be fetched first. `slots` are those of the group as of `upTo`. Throws `StorageError` if this copy is damaged.
  */
 export function resultOf(
-  query: Query,
+  query: Exclude<Query, PullQuery>,
   storage: Storage,
   upTo: Index,
   cache = emptyCache,
+  slots = allSlots,
 ): QueryResult | PartsMissing {
   try {
-    return evaluate(query, storage, upTo, cache);
+    return evaluate(query, storage, upTo, cache, slots);
   } catch (error) {
     if (error instanceof PartsMissing) return error;
     throw error;
@@ -62,22 +64,28 @@ export function resultOf(
 }
 
 /** As `resultOf`, but throws `PartsMissing`. */
-export function evaluate(query: Query, storage: Storage, upTo: Index, cache = emptyCache): QueryResult {
-  if (query.kind === "names") return { kind: "names", names: storage.names({ ...query, upTo }) };
-  if (query.kind === "rows") return rows(query, storage, upTo);
-  if (query.kind === "usage") return usageOf(query, storage, upTo);
+export function evaluate(
+  query: Exclude<Query, PullQuery>,
+  storage: Storage,
+  upTo: Index,
+  cache = emptyCache,
+  slots = allSlots,
+): QueryResult {
+  if (query.kind === "names") return { kind: "names", names: namesIn(slots, { ...query, upTo }, storage) };
+  if (query.kind === "rows") return rows(query, storage, upTo, slots);
+  if (query.kind === "usage") return usageOf(query, storage, upTo, slots);
   if (query.kind === "quotas")
     return { kind: "quotas", quotas: storedQuotas(query.tenant, storage.view(upTo)) };
   const reading = new Reading(storage, cache, upTo);
   const { view } = reading;
   if (query.kind === "archived") return archived(query, reading);
-  if (query.kind === "logs") return logs(query, view, storage, upTo);
-  if (query.kind === "ends") return { kind: "ends", ends: storage.heads(query.names, upTo).flatMap(endsOf) };
+  if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
+  if (query.kind === "ends")
+    return { kind: "ends", ends: headsIn(slots, query.names, storage, upTo).flatMap(endsOf) };
   const newest = view.life(query.name);
-  if (newest === null) {
-    const slot = aliasOf(query.name, view);
-    return slot === null ? { kind: "log-not-found" } : { kind: "moved", slot };
-  }
+  const slot = movedTo(query.name, newest, view, slots);
+  if (slot !== null) return { kind: "moved", slot };
+  if (newest === null) return { kind: "log-not-found" };
   const life = asSeen(newest);
   if (life.deleted) return { kind: isHeld(life.id, view) ? "log-gone" : "log-not-found" };
   const { id: log } = life;
@@ -93,6 +101,23 @@ export function evaluate(query: Query, storage: Storage, upTo: Index, cache = em
   }
 }
 
+/** The heads of those logs that belong to the group. Until a split is cleared, the group also has rows of the other half's logs. */
+const headsIn = (slots: Slots, names: readonly string[], storage: Storage, upTo: Index): readonly LogHead[] =>
+  storage.heads(names, upTo).filter(({ life }) => holds(slots, life));
+
+/** As `Storage.names`, for the logs that belong to the group. */
+function namesIn(slots: Slots, range: NameRange, storage: Storage): readonly string[] {
+  if (isWhole(slots)) return storage.names(range);
+  const own: string[] = [];
+  for (let { after } = range; own.length < range.limit; ) {
+    const names = storage.names({ ...range, after });
+    own.push(...headsIn(slots, names, storage, range.upTo).map(({ life }) => life.name));
+    if (names.length < range.limit) break;
+    after = names.at(-1) ?? null;
+  }
+  return own.slice(0, range.limit);
+}
+
 /** A life as its readers see it: during a restore, it begins after its last gap. */
 function asSeen(life: Life): Life {
   const denseFrom = life.state.restored?.denseFrom ?? null;
@@ -106,9 +131,15 @@ function documentsIn(range: DocumentRange, storage: Storage): Documents {
   return { kind: "documents", log: range.log, documents, ...(removed > 0 && { removed }) };
 }
 
-function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: Index): Rows {
+function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: Index, slots: Slots): Rows {
   const entries = storage.rows(toIndex(after + 1), upTo, bytesMax, countMax);
-  return { kind: "rows", entries, upTo: entries.at(-1)?.index ?? upTo, isArchived: storage.hasVolumes() };
+  return {
+    kind: "rows",
+    entries,
+    upTo: entries.at(-1)?.index ?? upTo,
+    isArchived: storage.hasVolumes(),
+    slots,
+  };
 }
 
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading): Archived {
@@ -133,7 +164,7 @@ function describe({ life, tail: end }: LogHead): Description {
   return { kind: "description", name, log, tail, bytes: bytes - state.trimmedBytes, state, timestamp };
 }
 
-function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index): Logs {
+function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, slots: Slots): Logs {
   const { prefix, after, forksOf } = query;
   const limit = Math.min(query.limit, LOGS_MAX);
   const contains = query.contains.toLowerCase();
@@ -146,7 +177,7 @@ function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index): L
   const names = scanned.filter((name) => name.toLowerCase().includes(contains)).slice(0, limit);
   const isCut = names.length === limit || (forksOf === null && scanned.length === SCANNED_MAX);
   const next = (names.length === limit ? names : scanned).at(-1) ?? null;
-  const heads = storage.heads(names, upTo).map(({ life, tail }) => ({ life: asSeen(life), tail }));
+  const heads = headsIn(slots, names, storage, upTo).map(({ life, tail }) => ({ life: asSeen(life), tail }));
   return { kind: "logs", logs: heads.map(describe), next: isCut ? next : null };
 }
 

@@ -1,3 +1,4 @@
+import { holds, type Slots } from "../../log/slot.ts";
 import type { LogId, Seq } from "../../log/types.ts";
 import { isMember } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -8,6 +9,8 @@ import type { Page, PageQuery, Query, QueryResult } from "../../transport/protoc
 import type { PartCache, PartsReader } from "../archive/part-cache.ts";
 import type { PartsMissing } from "../archive/reading.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
+import type { Splits } from "../groups/splits.ts";
+import type { NodeParts } from "../host.ts";
 import { resultOf } from "./queries.ts";
 
 /** Serves reads at once, from the node's own rows. */
@@ -16,13 +19,15 @@ export class Replica {
   readonly pace: Pace;
   readonly #raft: Raft;
   readonly #storage: Storage;
+  readonly #splits: Splits;
   readonly #cache: PartCache;
   readonly #scrubber: Scrubber;
 
-  constructor(raft: Raft, storage: Storage, cache: PartCache, scrubber: Scrubber, pace: Pace) {
+  constructor({ raft, storage, splits }: NodeParts, cache: PartCache, scrubber: Scrubber, pace: Pace) {
     this.pace = pace;
     this.#raft = raft;
     this.#storage = storage;
+    this.#splits = splits;
     this.#cache = cache;
     this.#scrubber = scrubber;
   }
@@ -43,17 +48,23 @@ export class Replica {
     return isKnown ? commitIndex : null;
   }
 
-  /** The logs that entries in (after, upTo] changed; null: any log may have changed, because a snapshot came in. */
-  changed(after: Index, upTo: Index): readonly LogId[] | null {
-    return after < this.#raft.state.snapshot.index ? null : this.#storage.touched(after, upTo);
+  /** The slots of the node's group, as of the last commit that the node knows. */
+  get slots(): Slots {
+    return this.#splits.slotsAt(this.#raft.state.commitIndex);
   }
 
-  /** Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log. */
+  /** The logs that entries in (after, upTo] changed; null: any log may have changed, because a snapshot or a split came in. */
+  changed(after: Index, upTo: Index): readonly LogId[] | null {
+    const isAny = after < this.#raft.state.snapshot.index || this.#splits.changeIn(after, upTo);
+    return isAny ? null : this.#storage.touched(after, upTo);
+  }
+
+  /** Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log here. */
   hasNews({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const view = this.#storage.view(upTo);
     const life = view.life(name);
     const isOver = life === null || life.id !== log || life.deleted || life.state.closed;
-    return isOver || view.tail(log).seq > next;
+    return isOver || !holds(this.#splits.slotsAt(upTo), life) || view.tail(log).seq > next;
   }
 
   /** Reads a page, as `result` does. */
@@ -66,7 +77,11 @@ export class Replica {
    * fails only this query. If parts are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
-    return this.#scrubber.intact(() => resultOf(query, this.#storage, upTo, this.#cache));
+    return this.#scrubber.intact(() =>
+      query.kind === "pull"
+        ? this.#splits.pulled(query, upTo)
+        : resultOf(query, this.#storage, upTo, this.#cache, this.#splits.slotsAt(upTo)),
+    );
   }
 
   /** As `PartCache.fetch`. */
@@ -95,6 +110,8 @@ export type TailEnd =
   /** All records of a closed log were sent. */
   | { readonly kind: "closed" }
   | { readonly kind: "deleted" }
+  /** A split has moved the log to another group. */
+  | { readonly kind: "moved" }
   /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
   | { readonly kind: "trimmed"; readonly earliest: Seq }
   /** The tail had no credit for too long. */

@@ -7,6 +7,7 @@ import type {
   Answer,
   Failure,
   FailureReason,
+  FoundRequest,
   QueryRequest,
   RecoverRequest,
   Request,
@@ -15,6 +16,8 @@ import type { Notifier } from "../chores/notifier.ts";
 import type { Placement } from "../chores/placement.ts";
 import type { Scrubber } from "../chores/scrubber.ts";
 import type { StorageLimit } from "../chores/storage-limit.ts";
+import type { Growth } from "../groups/growth.ts";
+import type { Splitter } from "../groups/splitter.ts";
 import type { NodeParts } from "../host.ts";
 import type { NodeCounters } from "../measures.ts";
 import type { RecentLogs } from "../reading/recent.ts";
@@ -43,6 +46,8 @@ interface JoiningAppend {
 export interface Caller {
   /** The member nearest to the request's client. Null: not known. */
   readonly near: NodeId | null;
+  /** See `Carried`. */
+  readonly slot: number | undefined;
   /** The limits of its tenant. */
   readonly quotas: readonly Quota[];
   readonly ticket: Ticket;
@@ -58,6 +63,8 @@ export interface MemberParts extends NodeParts {
   readonly waiting: Waiting;
   readonly placement: Placement;
   readonly notifier: Notifier;
+  readonly splitter: Splitter;
+  readonly growth: Growth;
   readonly counters: NodeCounters;
   /** The logs as of the leader's last entry, committed or not. */
   readonly logs: RecentLogs;
@@ -95,13 +102,17 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
 }
 
 /** Requests that only the leader can serve. */
-export type LeaderRequest = Exclude<Request, QueryRequest | RecoverRequest>;
+export type LeaderRequest = Exclude<Request, QueryRequest | RecoverRequest | FoundRequest>;
+
+/** Requests for a node that takes part in its group. */
+export type MemberRequest = Exclude<Request, FoundRequest>;
 
 /** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */
 const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   command: "outcome-unknown",
   commands: "outcome-unknown",
   members: "outcome-unknown",
+  split: "outcome-unknown",
   transfer: "timeout",
   "read-index": "timeout",
 };

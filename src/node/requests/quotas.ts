@@ -1,6 +1,7 @@
 import { ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../../log/documents.ts";
 import { batchOf } from "../../log/entry-codec.ts";
-import { ALIASES_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import { allSlots, hasSlot, holds, slotOf } from "../../log/slot.ts";
 import { type Command, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
 import { firstNeeded, type LogView } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -10,6 +11,8 @@ import { toStoredBatch } from "../../storage/row.ts";
 import { type Pace, resultCostMs } from "../../transport/pace.ts";
 import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../transport/protocol.ts";
 import type { Count, Notes } from "../chores/notes.ts";
+import type { Splits } from "../groups/splits.ts";
+import type { NodeParts } from "../host.ts";
 import { payloadBytes } from "./load.ts";
 
 /** The most names that one step counts. Meanwhile the node does nothing else. */
@@ -34,6 +37,7 @@ export class Quotas {
   readonly #storage: Storage;
   /** The logs as of the leader's last entry, committed or not. */
   readonly #view: LogView;
+  readonly #splits: Splits;
   readonly #pace: Pace;
   #term: Term;
   /** The stored quotas, by tenant. */
@@ -43,7 +47,8 @@ export class Quotas {
   /** Token buckets, by prefix and rate: how many appends were left, and when. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
 
-  constructor(raft: Raft, storage: Storage, view: LogView, pace: Pace, notes: Notes) {
+  constructor({ raft, storage, splits }: NodeParts, view: LogView, pace: Pace, notes: Notes) {
+    this.#splits = splits;
     this.#view = view;
     this.#raft = raft;
     this.#storage = storage;
@@ -103,6 +108,7 @@ export class Quotas {
   /** Notes an entry for this log, from any caller. The entry is proposed, and not written yet. */
   proposed(log: string, entry: LogEntry): void {
     if (log === TENANTS_LOG) this.#stored.clear();
+    if (log === GROUPS_LOG) this.#counts.clear();
     const name = log === ALIASES_LOG && entry.kind === "document" ? entry.key : log;
     if (this.#counts.size === 0 || systemLogs.includes(name)) return;
     for (let length = 0; length <= name.length; length += 1) {
@@ -127,7 +133,13 @@ export class Quotas {
       count = { logs: 0, bytes: 0, upTo: "", freedAt: Number.MAX_SAFE_INTEGER };
     this.#counts.set(prefix, count);
     if (count.upTo === null) return true;
-    const part = usageOf({ prefix, after: count.upTo }, this.#storage, this.#raft.state.lastIndex);
+    const { lastIndex } = this.#raft.state;
+    const part = usageOf(
+      { prefix, after: count.upTo },
+      this.#storage,
+      lastIndex,
+      this.#splits.slotsAt(lastIndex),
+    );
     this.#pace.charge(tenant, resultCostMs(part));
     add(count, part);
     count.upTo = part.next;
@@ -179,6 +191,7 @@ export function usageOf(
   { prefix, after }: Omit<UsageQuery, "kind">,
   storage: Storage,
   upTo: Index,
+  slots = allSlots,
 ): UsagePart {
   const range = { prefix, after, limit: namesMax, upTo };
   const aliasLog = storage.view(upTo).life(ALIASES_LOG)?.id;
@@ -188,9 +201,10 @@ export function usageOf(
   // The part ends where the first of the two lists is cut off.
   const [next = null] = [found[namesMax - 1]?.life.name, aliases[namesMax - 1]].sort();
   const isInPart = (name: string): boolean => next === null || name <= next;
-  const holdings = found.filter(({ life }) => isInPart(life.name));
+  const holdings = found.filter(({ life }) => isInPart(life.name) && holds(slots, life));
+  const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
-  let [logs, bytes] = [0, aliases.filter(isInPart).length * ITEM_BYTES];
+  let [logs, bytes] = [0, ownAliases.length * ITEM_BYTES];
   for (const { documents, hasForks, ...head } of holdings) {
     if (systemLogs.includes(head.life.name)) continue;
     const { id, deleted } = head.life;

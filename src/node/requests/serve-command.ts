@@ -11,6 +11,7 @@ import { lowered } from "../../soft-invariant.ts";
 import { answerTo } from "../../transport/answers.ts";
 import type {
   Answer,
+  Carried,
   CommandRequest,
   CommandsRequest,
   Failure,
@@ -33,11 +34,11 @@ interface Share {
 export function serveCommand(
   parts: MemberParts,
   command: Command,
-  { near, beganAt }: Pick<CommandRequest, "near" | "beganAt">,
+  { near, beganAt, slot }: Carried & Pick<CommandRequest, "near" | "beganAt">,
   quotas: readonly Quota[],
   ticket: Ticket,
 ): Answer | null {
-  const caller = { near: near ?? null, quotas, ticket };
+  const caller = { near: near ?? null, slot, quotas, ticket };
   const now = parts.host.now();
   const began = beganAt ?? now;
   // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its own.
@@ -79,7 +80,8 @@ function serveAs(
   beganAt?: number,
 ): Answer | null {
   const { lastIndex } = parts.raft.state;
-  const decision = parts.intact(() => decide(command, parts.logs, parts.host.now(), beganAt));
+  const home = { slots: parts.splits.slotsAt(lastIndex), slot: shares[0]?.caller.slot };
+  const decision = parts.intact(() => decide(command, parts.logs, parts.host.now(), beganAt, home));
   if (decision === null) return failAll(parts, "unreadable", shares);
   if (decision.kind === "propose") return propose(parts, command.name, decision, shares);
   const answer = toAnswer(decision.outcome);
@@ -104,6 +106,7 @@ function propose(
   if (typeof proposal === "string") return failAll(parts, proposal, shares);
   const { index, term } = proposal;
   parts.quotas.proposed(name, entry);
+  parts.growth.wrote(shares.length, () => ("state" in entry ? entry : parts.logs.life(name)));
   parts.write();
   parts.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;

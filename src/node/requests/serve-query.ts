@@ -1,9 +1,17 @@
 import { type Index, toIndex } from "../../raft/types.ts";
 import { isEnd } from "../../transport/answers.ts";
 import { costMs, resultCostMs } from "../../transport/pace.ts";
-import type { Answer, Carried, Page, PageQuery, QueryRequest, Request } from "../../transport/protocol.ts";
+import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../transport/protocol.ts";
 import { PartsMissing } from "../archive/reading.ts";
-import { awaitTurn, confirm, failure, handOn, type MemberParts, type RequestContext } from "./context.ts";
+import {
+  awaitTurn,
+  confirm,
+  failure,
+  handOn,
+  type MemberParts,
+  type MemberRequest,
+  type RequestContext,
+} from "./context.ts";
 import type { Ticket } from "./waiting.ts";
 
 type Asked = Carried & QueryRequest;
@@ -12,7 +20,7 @@ type Asked = Carried & QueryRequest;
  * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees all that its client
  * can have seen, and never waits for an index that may not come.
  */
-export function withConsistency(request: Request, commitIndex: Index): Request {
+export function withConsistency(request: MemberRequest, commitIndex: Index): MemberRequest {
   const isAhead = request.kind === "query" && request.minIndex > commitIndex;
   return isAhead ? { ...request, consistency: "linearizable" } : request;
 }
@@ -64,6 +72,12 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
   const { query, tenant = "" } = request;
   parts.pace.charge(tenant, costMs.request);
   const index = parts.raft.state.commitIndex;
+  // The group is checked as of the same index as the rows: a split may have come while the read waited.
+  const refusal = parts.splits.refusal(request, index);
+  if (refusal !== null) {
+    ticket.answer(failure(parts, refusal));
+    return;
+  }
   const result = parts.replica.result(query, index);
   if (result instanceof PartsMissing) {
     awaitParts(parts, request, result, ticket);

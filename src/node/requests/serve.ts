@@ -2,7 +2,14 @@ import { isOvertaken } from "../../log/decide.ts";
 import type { Command } from "../../log/types.ts";
 import type { MembersChange } from "../../raft/membership.ts";
 import { type NodeId, toIndex } from "../../raft/types.ts";
-import type { Answer, Carried, CommandRequest, CommandsRequest, Request } from "../../transport/protocol.ts";
+import type {
+  Answer,
+  Carried,
+  CommandRequest,
+  CommandsRequest,
+  Request,
+  SplitRequest,
+} from "../../transport/protocol.ts";
 import {
   awaitEntry,
   awaitTurn,
@@ -11,6 +18,7 @@ import {
   handOn,
   type LeaderRequest,
   type MemberParts,
+  type MemberRequest,
   type RequestContext,
 } from "./context.ts";
 import { serveCommand, serveCommands, serveJoining } from "./serve-command.ts";
@@ -25,7 +33,7 @@ import { Ticket } from "./waiting.ts";
  */
 export function openRequest(
   parts: MemberParts,
-  request: Request,
+  request: MemberRequest,
   timeoutMs: number,
   mayHandOn: boolean,
   answer: (answer: Answer) => void,
@@ -42,7 +50,7 @@ export function openRequest(
   };
 }
 
-function serve(parts: MemberParts, request: Request, context: RequestContext): void {
+function serve(parts: MemberParts, request: MemberRequest, context: RequestContext): void {
   const { raft } = parts;
   const { ticket } = context;
   if (needsLeader(request)) {
@@ -70,6 +78,10 @@ function lead(parts: MemberParts, request: LeaderRequest, context: RequestContex
     case "members":
       serveMembers(parts, request.change, ticket);
       break;
+    case "split":
+      serveJoining(parts);
+      serveSplit(parts, request, ticket);
+      break;
     case "read-index":
       confirm(
         parts,
@@ -93,6 +105,13 @@ function serveWrite(
   context: RequestContext,
 ): void {
   const { ticket } = context;
+  // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit, and so can name the split.
+  const { lastIndex } = parts.raft.state;
+  const refusal = parts.splits.refusal(request, lastIndex);
+  if (refusal !== null) {
+    confirm(parts, lastIndex, ticket, () => ticket.answer(failure(parts, refusal)));
+    return;
+  }
   const commands = request.kind === "command" ? [request.command] : request.commands;
   const quotas = parts.intact(() => parts.quotas.of(request, commands, context.seenIndex));
   const again = (): void => {
@@ -143,6 +162,22 @@ function serveMembers(parts: MemberParts, change: MembersChange, ticket: Ticket)
     const answer = { kind: "members", configuration, configurationIndex } as const;
     awaitEntry(parts, begun.index, begun.term, answer, ticket);
   }
+}
+
+/** Plans or cancels a split. The other steps follow by themselves. */
+function serveSplit(parts: MemberParts, { cancel }: SplitRequest, ticket: Ticket): void {
+  const { splitter, raft } = parts;
+  const before = raft.state.lastIndex;
+  const at = cancel === undefined ? splitter.plan() : splitter.cancel(cancel.at, cancel.acceptsLoss);
+  const { lastIndex, currentTerm } = raft.state;
+  if (at === "not-leader") {
+    ticket.answer(failure(parts, at));
+    return;
+  }
+  const answer: Answer =
+    typeof at === "number" ? { kind: "split", at } : { kind: "split-refused", reason: at };
+  if (lastIndex > before) awaitEntry(parts, lastIndex, currentTerm, answer, ticket);
+  else confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
 }
 
 /** Continues without the other members, which are given up. The operator finds a line about it in the log. */

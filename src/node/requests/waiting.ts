@@ -69,14 +69,15 @@ export class Waiting {
     for (const wait of waits) wait(null);
   }
 
-  /** Lets requests read again if their log has changed. A snapshot may have changed any log. */
+  /** Lets requests read again if their log has changed. A snapshot or a split may have changed any log. */
   #tellTails(commitIndex: Index): void {
     const told = this.#toldCommit;
     const { snapshot } = this.#parts.raft.state;
     if (commitIndex === told || commitIndex < snapshot.readableIndex) return;
     this.#toldCommit = advanced(told, commitIndex, "the index that requests know");
     if (this.tails.size === 0) return;
-    const logs = told < snapshot.index ? null : this.#parts.storage.touched(told, commitIndex);
+    const isAny = told < snapshot.index || this.#parts.splits.changeIn(told, commitIndex);
+    const logs = isAny ? null : this.#parts.storage.touched(told, commitIndex);
     this.tails.end(({ log }) => logs === null || logs.includes(log));
   }
 }

@@ -2,7 +2,7 @@ import { PartCache } from "../../../src/node/archive/part-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
 import type { Index } from "../../../src/raft/types.ts";
 import type { Storage } from "../../../src/storage/contract.ts";
-import type { Page, Query, QueryResult } from "../../../src/transport/protocol.ts";
+import type { Page, PullQuery, Query, QueryResult } from "../../../src/transport/protocol.ts";
 import type { Bucket } from "../world/bucket.ts";
 import { require } from "./finding.ts";
 import type { Replay } from "./replay.ts";
@@ -14,7 +14,7 @@ const everything = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_S
 type Find = (name: string) => Uint8Array | undefined;
 
 /** The result of a query from a node's rows and, for what is archived, from the bucket. */
-function readWhole(query: Query, storage: Storage, upTo: Index, find: Find): QueryResult {
+function readWhole(query: Exclude<Query, PullQuery>, storage: Storage, upTo: Index, find: Find): QueryResult {
   const shelf = new PartCache({
     get: (name, offset, length, done) => done(find(name)?.slice(offset, offset + length) ?? null),
   });

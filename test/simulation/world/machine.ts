@@ -5,7 +5,7 @@ import type { Identity } from "../../../src/raft/configuration.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import { describeEvent, type RaftEvent, type RaftTrace } from "../../../src/raft/trace.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import type { Answer, Request } from "../../../src/transport/protocol.ts";
+import type { Answer, NodeAddress, Request } from "../../../src/transport/protocol.ts";
 import type { Status } from "../../../src/transport/status.ts";
 import { Clocks } from "../../../src/transport/time.ts";
 import { Finding } from "../checks/finding.ts";
@@ -220,6 +220,11 @@ export class Machine implements Host {
       leave: (effect: () => void): void => this.#leave(effect),
       back: (answer: () => void): void => this.#stepOf(incarnation, answer),
     };
+  }
+
+  /** There is only one group here. */
+  ask({ cluster }: NodeAddress): void {
+    throw new Error(`there is no group ${cluster}`);
   }
 
   /** There are no subscriptions here. */

@@ -50,6 +50,7 @@ export class MemoryBacking implements Backing {
 
   async query<Q extends Query>(query: Q): Promise<ResultOf<Q>> {
     this.queries.push(query);
+    if (query.kind === "pull") throw new Error("nothing splits here");
     return evaluate(query, this.#storage, lastIndexOf(this.#storage)) as ResultOf<Q>;
   }
 

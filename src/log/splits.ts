@@ -1,0 +1,78 @@
+import { type Index, type NodeId, toIndex } from "../raft/types.ts";
+import { decodeLogEntry, isDocument } from "./entry-codec.ts";
+import { pack, toList, toNatural, toText, unpack } from "./packed.ts";
+import type { Document } from "./view.ts";
+
+/**
+ * The steps of a split (decision 25). Each is a document of its own in `GROUPS_LOG`, so its version is the index of the step.
+ *
+ * - `planned`: the nodes of the new group copy the old group's rows.
+ * - `split`: from this entry on, the slots belong to the new group.
+ * - `released`: the new group needs no more rows of the old one.
+ * - `cleared`: this group has deleted the logs of the other one. Each of the two groups writes this step for itself.
+ * - `cancelled`: the new group never serves, and its name is not used again.
+ */
+export type Step = "planned" | "split" | "released" | "cleared" | "cancelled";
+
+/** What a Worker must know of a split, to find the new group. */
+export interface Cut {
+  /** The first slot of the new group. */
+  readonly at: number;
+  /** The regions of its nodes 1, 2 … */
+  readonly regions: readonly string[];
+  /** The group does not exist after all. */
+  readonly isCancelled?: true;
+}
+
+/** A split, as far as a node's log has its steps, committed or not. */
+export interface Split extends Cut {
+  /** The old group's last forced recovery at the time of the plan: see `Configuration`. */
+  readonly recoveryTerm: number;
+  /** The first leader of the new group. Null before the step `split`. */
+  readonly leader: NodeId | null;
+  /** The index of each step. `NEVER`: the log does not have it. */
+  readonly steps: Readonly<Record<Step, Index>>;
+  /** The time of its last step, ms since the epoch. */
+  readonly timestamp: number;
+}
+
+/** The index of a step that has not happened. It compares as later than any entry. */
+export const NEVER = toIndex(Number.POSITIVE_INFINITY);
+
+/** The prefix of the keys of steps. */
+export const STEP_PREFIX = "g:";
+
+/** The key of a step's document. */
+export const stepKey = (at: number, step: Step): string => `${STEP_PREFIX}${at}:${step}`;
+
+/** The value of the step `planned`. */
+export const encodePlan = (regions: readonly string[], recoveryTerm: number): Uint8Array =>
+  pack([regions, recoveryTerm]);
+
+/** The value of a later step. Only `split` names a leader. */
+export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
+
+/** The splits that the documents of `GROUPS_LOG` describe, in the order of their plans. Throws `CodecError`. */
+export function splitsIn(documents: readonly Document[]): readonly Split[] {
+  const splits = new Map<number, Split>();
+  for (const { key, value, version, timestamp } of documents.toSorted((a, b) => a.version - b.version)) {
+    const [slot, step = ""] = key.slice(STEP_PREFIX.length).split(":");
+    const [at, fields] = [Number(slot), unpack(value)];
+    const before = splits.get(at) ?? planOf(at, fields);
+    const leader = step === "split" ? toNatural(fields[0]) : before.leader;
+    splits.set(at, { ...before, leader, timestamp, steps: { ...before.steps, [step]: version } });
+  }
+  return [...splits.values()];
+}
+
+function planOf(at: number, [regions, recoveryTerm]: readonly unknown[]): Split {
+  const steps = { planned: NEVER, split: NEVER, released: NEVER, cleared: NEVER, cancelled: NEVER };
+  const plan = { at, regions: toList(regions).map(toText), recoveryTerm: toNatural(recoveryTerm) };
+  return { ...plan, leader: null, steps, timestamp: 0 };
+}
+
+/** Whether the data of an entry may be a step. Only documents are decoded, because every written entry is checked. */
+export function mayBeStep(data: Uint8Array): boolean {
+  const entry = isDocument(data) ? decodeLogEntry(data) : null;
+  return entry?.kind === "document" && entry.key.startsWith(STEP_PREFIX);
+}

@@ -1,0 +1,178 @@
+import { firstSlotsOf } from "../../log/slot.ts";
+import type { Identity, Origin } from "../../raft/configuration.ts";
+import { createEntry, isIntact } from "../../raft/messages.ts";
+import { type Entry, type Index, type NodeId, toIndex } from "../../raft/types.ts";
+import type { Boot, Write } from "../../storage/contract.ts";
+import type { Answer, FoundRequest, Pulled, Request } from "../../transport/protocol.ts";
+import type { Host } from "../host.ts";
+import type { NodeOptions } from "../options.ts";
+
+/** A node that nobody calls looks at its plan once in this many election timeouts. So it learns if the plan is cancelled. */
+const lookEveryTimeouts = 10;
+/** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
+const retryPause = 1 / 10;
+/** How many indexes a node that has given up removes in one step. */
+const removedMax = 2_000;
+/** The most calls that wait for the birth. */
+const waitingMax = 1_024;
+
+/** A call that waits until the node has the rows up to `index`, or is born, or has given up. */
+interface Wait {
+  readonly index: number;
+  readonly end: () => void;
+}
+
+/**
+ * A node of a new group, before its birth (decision 25). It pulls the old group's committed rows up to the step `split`. Then it
+ * is born asleep, in the next term, with the leader that the step names. This is the only way in which such a node starts: it never
+ * votes and answers nothing before. Late, lost or doubled calls can delay the birth, but don't change what is born.
+ */
+export class Founding {
+  readonly #host: Host;
+  readonly #options: NodeOptions;
+  readonly #identity: Identity;
+  readonly #origin: Origin;
+  readonly #onBirth: () => void;
+  readonly #waits = new Set<Wait>();
+  /** The members of the old group, in the order in which they are asked. */
+  #sources: Origin["members"];
+  /** How many pulls have brought nothing. After each, the next source is asked. */
+  #misses = 0;
+  #isPulling = false;
+  /** The node has all rows that it needs up to this index. */
+  upTo: Index;
+  /** `given-up` is a durable promise never to be born. */
+  state: "pulling" | "born" | "given-up";
+
+  /** `onBirth` is called once the node's storage is that of a started node. */
+  constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onBirth: () => void) {
+    this.#host = host;
+    this.#options = options;
+    this.#identity = boot.identity;
+    this.#origin = origin;
+    this.#onBirth = onBirth;
+    this.#sources = origin.members;
+    this.upTo = boot.snapshot.index;
+    this.state = boot.hardState.isRemoved ? "given-up" : "pulling";
+  }
+
+  /** Serves a call of the old group's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
+  called({ members, index, recoveryTerm }: FoundRequest, timeoutMs: number, done: () => void): void {
+    if (recoveryTerm > this.#origin.recoveryTerm) this.#giveUp();
+    this.#sources = members;
+    if (this.upTo >= index) done();
+    else this.wait(timeoutMs, done, index);
+  }
+
+  /** Calls `done` once: at the birth, after `timeoutMs`, or as soon as the node can't be born. Meanwhile the node pulls. */
+  wait(timeoutMs: number, done: () => void, index = Number.POSITIVE_INFINITY): void {
+    if (this.state !== "pulling" || this.#waits.size >= waitingMax) {
+      done();
+      return;
+    }
+    const end = (): void => {
+      cancel();
+      if (this.#waits.delete(wait)) done();
+    };
+    const wait = { index, end };
+    const cancel = this.#host.after(timeoutMs, end);
+    this.#waits.add(wait);
+    this.#pull();
+  }
+
+  /** The alarm rang. */
+  alarm(): void {
+    if (this.state === "given-up") this.#removeRows();
+    else this.#pull();
+  }
+
+  #pull(): void {
+    if (this.state !== "pulling") return;
+    const { electionTimeoutMs, heartbeatMs, appendBytesMax: bytesMax } = this.#options;
+    this.#host.wakeAt(this.#host.now() + lookEveryTimeouts * electionTimeoutMs);
+    const source = this.#sources[this.#misses % this.#sources.length];
+    if (this.#isPulling || source === undefined) return;
+    this.#isPulling = true;
+    const asked = [...this.#waits].map(({ index }) => index).filter(Number.isFinite);
+    const minIndex = toIndex(Math.max(this.#origin.index, ...asked));
+    const query = {
+      kind: "pull",
+      at: firstSlotsOf(this.#identity).from,
+      after: this.upTo,
+      bytesMax,
+    } as const;
+    const request: Request = { kind: "query", query, consistency: "local", minIndex };
+    this.#host.ask({ cluster: this.#origin.group, ...source }, request, electionTimeoutMs, (answer) => {
+      this.#isPulling = false;
+      const hasMore = this.#take(answer);
+      if (hasMore) this.#pull();
+      else if (this.#waits.size > 0) this.#host.after(heartbeatMs * retryPause, () => this.#pull());
+    });
+  }
+
+  /** Stores a page. Returns whether the source has more. */
+  #take(answer: Answer | null): boolean {
+    if (this.state !== "pulling") return false;
+    const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
+    // After a forced recovery, the old group's log may no longer continue the rows that are here.
+    const age = (page?.recoveryTerm ?? Number.NEGATIVE_INFINITY) - this.#origin.recoveryTerm;
+    if (age > 0 || (age === 0 && page?.isOver)) this.#giveUp();
+    if (page === null || age !== 0 || page.upTo <= this.upTo || !page.entries.every(isIntact)) {
+      this.#misses += 1;
+      return false;
+    }
+    this.upTo = page.upTo;
+    if (page.leader === null) this.#host.storage.write(snapshotTo(page.upTo, page.entries));
+    else this.#beBorn(page, page.leader);
+    this.#endWaits();
+    return answer?.kind === "result" && (page.upTo < answer.index || this.#waits.size > 0);
+  }
+
+  /**
+   * Every node of the group is born with the same log, so all of it counts as committed. It ends with a no-op of the new term, as
+   * the log of any sleeping group ends with an entry of its leader.
+   */
+  #beBorn({ entries, upTo }: Pulled, leader: NodeId): void {
+    const { storage } = this.#host;
+    const lastTerm = entries.at(-1)?.term ?? 0;
+    const [index, term] = [toIndex(upTo + 1), lastTerm + 1];
+    storage.transaction(() => {
+      storage.write({
+        ...snapshotTo(upTo, entries, lastTerm),
+        hardState: { currentTerm: term, votedFor: leader },
+        sleep: { term, leader, index, round: 0 },
+        append: [createEntry(index, term, "noop", new Uint8Array(0))],
+      });
+      storage.start();
+    });
+    this.state = "born";
+    this.#onBirth();
+  }
+
+  #giveUp(): void {
+    if (this.state !== "pulling") return;
+    this.state = "given-up";
+    const hardState = { currentTerm: 0, votedFor: null, isRemoved: true } as const;
+    this.#host.storage.write({ ...snapshotTo(this.upTo, []), hardState });
+    this.#endWaits();
+    this.#removeRows();
+  }
+
+  /** Removes the newest rows, and sets the alarm for the others. */
+  #removeRows(): void {
+    if (this.upTo === 0) return;
+    this.upTo = toIndex(Math.max(0, this.upTo - removedMax));
+    this.#host.storage.write({ ...snapshotTo(this.upTo, []), truncateFrom: toIndex(this.upTo + 1) });
+    if (this.upTo > 0) this.#host.wakeAt(this.#host.now());
+  }
+
+  #endWaits(): void {
+    for (const { index, end } of [...this.#waits]) if (this.state !== "pulling" || index <= this.upTo) end();
+  }
+}
+
+/** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the birth. */
+function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {
+  const snapshot = { mark: { index, term, readableIndex: index }, rows };
+  return { hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] };
+}

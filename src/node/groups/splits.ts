@@ -1,0 +1,188 @@
+import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../log/slot.ts";
+import { type Cut, mayBeStep, NEVER, type Split, STEP_PREFIX, splitsIn } from "../../log/splits.ts";
+import type { LogId } from "../../log/types.ts";
+import type { Identity } from "../../raft/configuration.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Persist } from "../../raft/ready.ts";
+import { type Entry, type Index, toIndex } from "../../raft/types.ts";
+import type { Storage } from "../../storage/contract.ts";
+import { toLogEntry } from "../../storage/row.ts";
+import type { Pulled, PullQuery, Request } from "../../transport/protocol.ts";
+
+/** The most rows of one pulled page. */
+const pulledRowsMax = 2_000;
+
+/** The system logs whose documents a new group inherits. */
+const inherited = [GROUPS_LOG, TENANTS_LOG, ALIASES_LOG];
+
+/**
+ * The splits in a node's log, and so the slots of its group at each index (decision 25). A group that was split off also has the
+ * earlier splits of its ancestors. They are kept in memory, because every request needs them.
+ */
+export class Splits {
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  /** The slots that the group would have without any split. */
+  readonly #first: Slots;
+  /** Null: they must be read again. */
+  #all: readonly Split[] | null = null;
+
+  /** Throws `StorageError` if the row of a step is damaged. */
+  constructor(identity: Identity, raft: Raft, storage: Storage) {
+    this.#raft = raft;
+    this.#storage = storage;
+    this.#first = firstSlotsOf(identity);
+    this.#all = this.all;
+  }
+
+  /** All splits, with their uncommitted steps too. */
+  get all(): readonly Split[] {
+    if (this.#all !== null) return this.#all;
+    const upTo = this.#raft.state.lastIndex;
+    const log = this.#storage.view(upTo).life(GROUPS_LOG)?.id;
+    const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
+    this.#all = log === undefined ? [] : splitsIn(this.#storage.documents({ ...range, log }));
+    return this.#all;
+  }
+
+  /** Called with each write. */
+  written({ truncateFrom, snapshot, append }: Persist): void {
+    const isStep = ({ kind, data }: Entry): boolean => kind === "command" && mayBeStep(data);
+    const mayBeLost = truncateFrom !== null && this.#all?.length !== 0;
+    if (mayBeLost || append.some(isStep) || snapshot?.rows.some(isStep)) this.#all = null;
+  }
+
+  /** The slots of the group after the entry at `index`. Those of a split in doubt belong to nobody. */
+  slotsAt(index: Index): Slots {
+    let slots = this.#first;
+    for (const split of this.all) {
+      const isGone = (split.steps.split <= index || this.isInDoubt(split)) && split.steps.cancelled > index;
+      if (isGone && split.at > slots.from && split.at < slots.until) slots = { ...slots, until: split.at };
+    }
+    return slots;
+  }
+
+  /** Whether the group's slots differ between two indexes. */
+  changeIn(after: Index, upTo: Index): boolean {
+    return this.slotsAt(after).until !== this.slotsAt(upTo).until;
+  }
+
+  /** What Workers learn of the splits. Only committed steps count. */
+  get cuts(): readonly Cut[] {
+    const { commitIndex } = this.#raft.state;
+    return this.all.flatMap(({ at, regions, steps }): readonly Cut[] => {
+      if (steps.cancelled <= commitIndex) return [{ at, regions, isCancelled: true }];
+      return steps.split <= commitIndex ? [{ at, regions }] : [];
+    });
+  }
+
+  /** The group's own split that is neither released nor cancelled as of `index`. There is at most one. */
+  openAt(index: Index): Split | null {
+    const isOpen = ({ at, steps }: Split): boolean =>
+      at > this.#first.from && steps.planned <= index && Math.min(steps.released, steps.cancelled) > index;
+    return this.all.findLast(isOpen) ?? null;
+  }
+
+  /** The split after which this group still holds logs of the other group, and may delete them. */
+  get uncleared(): Split | null {
+    const isDue = ({ at, steps }: Split): boolean =>
+      steps.cleared === NEVER && (at === this.#first.from || steps.released !== NEVER);
+    return this.all.find(isDue) ?? null;
+  }
+
+  /** The entry with which this group began, if it was split off; else 0. */
+  get bornAt(): Index {
+    const own = this.all.find(({ at }) => at === this.#first.from);
+    return toIndex(own === undefined ? 0 : own.steps.split + 1);
+  }
+
+  /**
+   * Whether a forced recovery came between the plan and its end. Entries may then be lost, so only the nodes of the new group can
+   * tell whether it serves.
+   */
+  isInDoubt(split: Split): boolean {
+    const isOpen = split.at > this.#first.from && split.steps.released === NEVER;
+    return isOpen && split.recoveryTerm !== this.#raft.state.configuration.recoveryTerm;
+  }
+
+  /**
+   * Why the group can't serve a request as of `index`, by the slots that the request names. Null: it can. While a split is in
+   * doubt, no group is known for its slots. Then the request fails as in a group without a leader.
+   */
+  refusal(request: Request, index: Index): "moved" | "not-leader" | null {
+    const slots = this.slotsAt(index);
+    if (isWhole(slots)) return null;
+    const unsure = this.all.find(
+      (split) => this.isInDoubt(split) && Math.min(split.steps.split, split.steps.cancelled) > index,
+    );
+    if (isForeign(request, slots))
+      return unsure && !isForeign(request, this.#before(unsure)) ? "not-leader" : "moved";
+    const isAboutAll =
+      request.kind === "query" && !("name" in request.query) && request.query.kind !== "pull";
+    return unsure && isAboutAll ? "not-leader" : null;
+  }
+
+  /** The slots of the group before one of its own splits. */
+  #before(split: Split): Slots {
+    const earlier = this.all.filter(
+      ({ at, steps }) => at > split.at && steps.split < split.steps.planned && steps.cancelled === NEVER,
+    );
+    return { ...this.#first, until: Math.min(this.#first.until, ...earlier.map(({ at }) => at)) };
+  }
+
+  /** The next committed rows for a node of a new group, up to the step `split` at most. Throws `StorageError`. */
+  pulled({ at, after, bytesMax }: PullQuery, upTo: Index): Pulled {
+    const { recoveryTerm } = this.#raft.state.configuration;
+    const split = this.openAt(upTo);
+    const nothing = { kind: "pulled", recoveryTerm, entries: [], upTo: after, leader: null } as const;
+    if (split?.at !== at) return { ...nothing, isOver: true };
+    const end = toIndex(Math.min(upTo, split.steps.split));
+    if (after >= end) return { ...nothing, isOver: false };
+    const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, pulledRowsMax);
+    const reached = rows.at(-1)?.index ?? end;
+    const entries = rows.filter(this.#isNeededIn({ from: at, until: this.#before(split).until }, upTo));
+    const leader = reached === split.steps.split ? split.leader : null;
+    return { ...nothing, entries, upTo: reached, leader, isOver: false };
+  }
+
+  /**
+   * Which rows a new group with these slots needs. It gets the states of all logs. A name may belong to one half while its newest
+   * life is a fork in the other half, and only the states show that.
+   */
+  #isNeededIn(slots: Slots, upTo: Index): (row: Entry) => boolean {
+    const view = this.#storage.view(upTo);
+    const known = new Map<LogId, boolean>();
+    const moves = (log: LogId): boolean => {
+      const life = view.lifeOf(log);
+      if (life === null) return false;
+      return systemLogs.includes(life.name)
+        ? inherited.includes(life.name)
+        : hasSlot(slots, slotOfLife(life));
+    };
+    return (row) => {
+      const logged = toLogEntry(row);
+      if (logged === null || "name" in logged) return logged !== null;
+      const isNeeded = known.get(logged.log) ?? moves(logged.log);
+      known.set(logged.log, isNeeded);
+      return isNeeded;
+    };
+  }
+}
+
+/** Whether a request names a slot outside of `slots`. */
+export function isForeign(request: Request, slots: Slots): boolean {
+  return slotsIn(request).some((slot) => !hasSlot(slots, slot));
+}
+
+function slotsIn(request: Request): readonly number[] {
+  const slotOfLog = (name: string) => (systemLogs.includes(name) ? [] : (request.slot ?? slotOf(name)));
+  if (request.kind === "query") return "name" in request.query ? [slotOfLog(request.query.name)].flat() : [];
+  if (request.kind !== "command" && request.kind !== "commands") return [];
+  // An alias belongs to the group of the name that it is for.
+  return (request.kind === "command" ? [request.command] : request.commands).flatMap((command) =>
+    command.kind === "document" && command.name === ALIASES_LOG
+      ? slotOf(command.key)
+      : slotOfLog(command.name),
+  );
+}

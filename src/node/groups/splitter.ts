@@ -1,0 +1,262 @@
+import { decide } from "../../log/decide.ts";
+import { deletion } from "../../log/decision.ts";
+import { GROUPS_LOG } from "../../log/limits.ts";
+import { clusterNameOf, groupNameAt, groupsMax, holds, maySplit, middleOf } from "../../log/slot.ts";
+import { encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../log/splits.ts";
+import { createCommand } from "../../log/state.ts";
+import type { Command, LogEntry } from "../../log/types.ts";
+import { bootstrapIdentity, type Identity, isJoint, votersOf } from "../../raft/configuration.ts";
+import type { Leader } from "../../raft/state.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { FoundAnswer, FoundRequest, SplitRefusal } from "../../transport/protocol.ts";
+import type { SplitStatus } from "../../transport/status.ts";
+import type { NodeParts } from "../host.ts";
+import type { NodeOptions } from "../options.ts";
+
+/** The most logs that one step of the clearing looks at. */
+const clearedMax = 100;
+
+/** What the splitter needs from its node. */
+interface SplitterParts extends NodeParts {
+  readonly identity: Identity;
+  /** Proposes an entry. False: the leader accepts no more. */
+  readonly propose: (entry: LogEntry) => boolean;
+}
+
+/** What the leader knows of a node of the new group. Times are on the clock of consensus. */
+interface Contact {
+  readonly id: NodeId;
+  isCalling: boolean;
+  /** Its last answer. Null: the last call got none. Undefined: no call has ended yet. */
+  answer?: FoundAnswer | null;
+  /** When the last call began that the node answered with all rows up to that call. */
+  readyAt: number;
+  /** The most rows that it has reported, and when it first reported them. */
+  upTo: number;
+  movedAt: number;
+}
+
+/**
+ * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new group, and at last deletes the logs
+ * of the other group. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
+ */
+export class Splitter {
+  readonly #parts: SplitterParts;
+  readonly #options: NodeOptions;
+  /** The term, the split and the step that the fields below are for. */
+  #task = "";
+  #contacts: readonly Contact[] = [];
+  #beganAt = 0;
+  /** The last name that the clearing has looked at, and the entry that its next step waits for. */
+  #clearedTo: string | null = null;
+  #clearedIndex = 0;
+
+  constructor(parts: SplitterParts, options: NodeOptions) {
+    this.#parts = parts;
+    this.#options = options;
+  }
+
+  /** Whether a split is under way, so that the group must stay awake. */
+  get isBusy(): boolean {
+    return (this.#open ?? this.#parts.splits.uncleared) !== null;
+  }
+
+  /** The split that is under way, as this node knows it. Only a leader knows which nodes the split waits for. */
+  get status(): SplitStatus | null {
+    const { splits } = this.#parts;
+    const split = this.#open ?? splits.uncleared;
+    if (split === null) return null;
+    const { at, regions, steps } = split;
+    if (split !== this.#open) return { at, regions, step: "clearing", waitsFor: [] };
+    const step = splits.isInDoubt(split) ? "in-doubt" : steps.split === NEVER ? "copying" : "founding";
+    const isDone = (one: Contact): boolean =>
+      step === "copying" ? this.#isReady(one) : this.#isFounded(one);
+    const contacts = this.#task === this.#taskOf(split) ? this.#contacts : [];
+    return { at, regions, step, waitsFor: contacts.filter((one) => !isDone(one)).map(({ id }) => id) };
+  }
+
+  get #open(): Split | null {
+    return this.#parts.splits.openAt(this.#parts.raft.state.lastIndex);
+  }
+
+  /** Lets a leader that is awake plan a split. Returns the first slot of the new group, or why nothing was planned. */
+  plan(): number | SplitRefusal | "not-leader" {
+    const { raft, splits } = this.#parts;
+    const { role, lastIndex, configuration } = raft.state;
+    if (role.name !== "leader") return "not-leader";
+    if (this.isBusy) return "split-under-way";
+    const slots = splits.slotsAt(lastIndex);
+    if (!maySplit(slots, groupsMax)) return "too-many-groups";
+    if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
+    if ([...role.peers.values()].some(({ isAbsent }) => isAbsent)) return "members-silent";
+    // The nodes of a cancelled split have given up for good, so the next attempt takes the next slot, and with it another name.
+    let at = middleOf(slots);
+    while (splits.all.some((split) => split.at === at)) at += 1;
+    if (at >= slots.until) return "too-many-groups";
+    const regions = configuration.voters.map((id) => configuration.regions[id] ?? "");
+    const isTaken =
+      this.#carryOut(createCommand(GROUPS_LOG)) &&
+      this.#write(at, "planned", encodePlan(regions, configuration.recoveryTerm));
+    return isTaken ? at : "not-leader";
+  }
+
+  /**
+   * Lets a leader that is awake cancel a split. If the split is in doubt, the new group may have acknowledged records. Then the
+   * caller must accept that they are lost.
+   */
+  cancel(at: number, acceptsLoss: boolean): number | SplitRefusal | "not-leader" {
+    const { splits } = this.#parts;
+    if (splits.all.some((split) => split.at === at && split.steps.cancelled !== NEVER)) return at;
+    const split = this.#open;
+    if (split?.at !== at) return "no-such-split";
+    if (splits.isInDoubt(split) && !acceptsLoss) return "in-doubt";
+    if (!splits.isInDoubt(split) && split.steps.split !== NEVER) return "no-such-split";
+    return this.#write(at, "cancelled") ? at : "not-leader";
+  }
+
+  /** Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper each time. */
+  review(isAlarm: boolean): void {
+    const { raft, splits, now } = this.#parts;
+    const { role, sleepMark, commitIndex } = raft.state;
+    if (role.name !== "leader" || sleepMark !== null || !this.isBusy) return;
+    raft.wake(now());
+    const split = this.#open ?? splits.uncleared;
+    const lastStep = Math.max(...Object.values(split?.steps ?? {}).filter((index) => index !== NEVER));
+    if (split === null || commitIndex < Math.max(lastStep, role.termStart)) return;
+    const isNew = this.#begin(split);
+    if (split !== this.#open) this.#clear(split);
+    else if (!this.#advance(split, role) && (isAlarm || isNew))
+      for (const contact of this.#contacts) this.#call(split, contact);
+  }
+
+  #taskOf(split: Split): string {
+    return `${this.#parts.raft.state.currentTerm} ${split.at} ${Object.values(split.steps)}`;
+  }
+
+  /** Forgets what was known for an earlier term or step. False: it is still the same one. */
+  #begin(split: Split): boolean {
+    if (this.#task === this.#taskOf(split)) return false;
+    const now = this.#parts.now();
+    const unknown = { isCalling: false, readyAt: Number.NEGATIVE_INFINITY, upTo: 0, movedAt: now };
+    this.#task = this.#taskOf(split);
+    this.#contacts = split.regions.map((_, at) => ({ id: at + 1, ...unknown }));
+    this.#beganAt = now;
+    this.#clearedTo = null;
+    this.#clearedIndex = 0;
+    return true;
+  }
+
+  /** Writes the next step, if it is due. */
+  #advance(split: Split, leader: Leader): boolean {
+    const step = this.#nextStep(split, leader);
+    if (step !== "split") return step !== null && this.#write(split.at, step);
+    const { configuration, id } = this.#parts.raft.state;
+    const first = Math.max(0, split.regions.indexOf(configuration.regions[id] ?? "")) + 1;
+    return this.#write(split.at, step, encodeStep(first));
+  }
+
+  #nextStep(split: Split, { peers }: Leader): Step | null {
+    const contacts = this.#contacts;
+    const count = (state: FoundAnswer["state"]): number =>
+      contacts.filter(({ answer }) => answer?.state === state).length;
+    const isSplit = split.steps.split !== NEVER;
+    if (this.#parts.splits.isInDoubt(split)) {
+      // Without a majority the new group has never committed anything, and never will.
+      if (count("given-up") > contacts.length / 2) return "cancelled";
+      if (count("born") === 0 || contacts.some(({ answer }) => answer === undefined)) return null;
+      return isSplit ? "released" : "split";
+    }
+    if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
+    // Whichever member survives a lost majority must know of the plan.
+    const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= split.steps.planned);
+    if (isKnown && contacts.every((contact) => this.#isReady(contact))) return "split";
+    const movedAt = isKnown ? Math.min(...contacts.map((contact) => contact.movedAt)) : this.#beganAt;
+    const isStuck = this.#parts.now() - movedAt > this.#options.split.afterMs;
+    return isStuck || count("given-up") + count("born") > 0 ? "cancelled" : null;
+  }
+
+  /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */
+  #isReady({ readyAt }: Contact): boolean {
+    return this.#parts.now() - readyAt < this.#options.electionTimeoutMs;
+  }
+
+  /** Whether a node needs no more rows: it is born, or its group has replaced it. */
+  #isFounded({ id, answer }: Contact): boolean {
+    const isReplaced = this.#contacts.some((other) => other.answer?.members?.includes(id) === false);
+    return isReplaced || answer?.state === "born";
+  }
+
+  #call(split: Split, contact: Contact): void {
+    if (contact.isCalling) return;
+    const { host, enter, now } = this.#parts;
+    const request = this.#callFor(split, contact.id);
+    const { cluster, id, region } = request.identity;
+    const calledAt = now();
+    contact.isCalling = true;
+    host.ask({ cluster, id, region }, request, this.#options.electionTimeoutMs, (answer) =>
+      enter(() => {
+        contact.isCalling = false;
+        contact.answer = answer?.kind === "found" ? answer : null;
+        const upTo = contact.answer?.state === "pulling" ? contact.answer.upTo : 0;
+        if (upTo >= request.index) contact.readyAt = calledAt;
+        if (upTo <= contact.upTo) return;
+        contact.upTo = upTo;
+        contact.movedAt = now();
+      }),
+    );
+  }
+
+  #callFor({ at, regions, recoveryTerm: planTerm, steps }: Split, id: NodeId): FoundRequest {
+    const { cluster: group, groups } = this.#parts.identity;
+    const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
+    const own = bootstrapIdentity(groupNameAt(clusterNameOf(group), at), id, regions);
+    const isSplit = steps.split !== NEVER;
+    // The nearest member is asked first. The leader has enough to do, so it gives only the last rows, which it has first.
+    const rank = (member: NodeId): number =>
+      member === leader && !isSplit ? 2 : Number(configuration.regions[member] !== own.region);
+    const members = votersOf(configuration)
+      .toSorted((a, b) => rank(a) - rank(b))
+      .map((member) => ({ id: member, region: configuration.regions[member] ?? "" }));
+    const origin = { group, index: steps.planned, recoveryTerm: planTerm, members };
+    const identity = { ...own, ...(groups !== undefined && { groups }), origin };
+    const { recoveryTerm } = configuration;
+    return {
+      kind: "found",
+      identity,
+      members,
+      index: isSplit ? steps.split : commitIndex,
+      recoveryTerm,
+      isSplit,
+    };
+  }
+
+  /**
+   * Deletes some logs of the other group. Compaction then removes their rows. The row of each deletion stays, and leads requests for
+   * its name to the log's slot.
+   */
+  #clear({ at }: Split): void {
+    const { raft, storage, splits, host, enter, propose } = this.#parts;
+    const { lastIndex: upTo, commitIndex } = raft.state;
+    if (commitIndex < this.#clearedIndex) return;
+    const names = storage.names({ prefix: "", after: this.#clearedTo, limit: clearedMax, upTo });
+    const [view, slots] = [storage.view(upTo), splits.slotsAt(upTo)];
+    for (const head of storage.heads(names, upTo))
+      if (!holds(slots, head.life) && !propose(deletion({ ...head, view, now: host.now() }))) return;
+    this.#clearedTo = names.at(-1) ?? this.#clearedTo;
+    this.#clearedIndex = raft.state.lastIndex;
+    if (names.length < clearedMax) this.#write(at, "cleared");
+    else if (this.#clearedIndex === commitIndex) host.after(0, () => enter(() => {}));
+  }
+
+  #write(at: number, step: Step, value = encodeStep()): boolean {
+    const key = stepKey(at, step);
+    return this.#carryOut({ kind: "document", name: GROUPS_LOG, key, value, expectedVersion: 0 });
+  }
+
+  /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */
+  #carryOut(command: Command): boolean {
+    const { raft, storage, host, propose } = this.#parts;
+    const decision = decide(command, storage.view(raft.state.lastIndex), host.now());
+    return decision.kind === "answer" || propose(decision.entry);
+  }
+}

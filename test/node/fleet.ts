@@ -1,0 +1,143 @@
+import { Node } from "../../src/node/node.ts";
+import type { NodeOptions } from "../../src/node/options.ts";
+import type { Message } from "../../src/raft/messages.ts";
+import type { NodeId } from "../../src/raft/types.ts";
+import type { Answer, NodeAddress, Request } from "../../src/transport/protocol.ts";
+import { answersOf, FakeHost } from "./fake-host.ts";
+
+/** How far the clocks move in one step, ms. */
+const stepMs = 10;
+
+/** The host of the node with a name such as `main~8/2`. */
+class Host extends FakeHost {
+  node: Node;
+  readonly #name: string;
+  readonly #fleet: Fleet;
+
+  constructor(name: string, fleet: Fleet, elapsedMs: number) {
+    super();
+    this.#name = name;
+    this.#fleet = fleet;
+    this.pass(elapsedMs);
+    this.node = new Node(this, fleet.options);
+  }
+
+  /** Lower numbers campaign first. */
+  override random(): number {
+    return Number(this.#name.split("/")[1]) / 10;
+  }
+
+  override send(to: NodeId, messages: readonly Message[]): void {
+    const peer = this.#peer(to);
+    const back = (answers: readonly Message[]): void =>
+      this.#fleet.carry(peer, this.#name, (node) => node.receive(answers, () => {}));
+    this.#fleet.carry(this.#name, peer, (node) => node.receive(messages, back));
+  }
+
+  override forward(to: NodeId, ...call: [Request, number, (answer: Answer | null) => void]): void {
+    this.#call(this.#peer(to), false, ...call);
+  }
+
+  override ask(
+    { cluster, id }: NodeAddress,
+    ...call: [Request, number, (answer: Answer | null) => void]
+  ): void {
+    this.#call(`${cluster}/${id}`, true, ...call);
+  }
+
+  #call(
+    to: string,
+    mayHandOn: boolean,
+    request: Request,
+    ms: number,
+    answer: (answer: Answer | null) => void,
+  ): void {
+    const caller = this.node;
+    let isOver = false;
+    const end = (given: Answer | null): void => {
+      if (isOver || caller !== this.node) return;
+      isOver = true;
+      answer(given);
+    };
+    this.after(ms + stepMs, () => end(null));
+    const back = (given: Answer): void => this.#fleet.carry(to, this.#name, () => end(given));
+    this.#fleet.carry(this.#name, to, (node) => node.request(request, ms, mayHandOn, back));
+  }
+
+  #peer(id: NodeId): string {
+    return this.#name.replace(/\d+$/, String(id));
+  }
+}
+
+/** Whole nodes of any number of groups, with disks and links that take no time. `main` has three, and node 1 leads it. */
+export class Fleet {
+  readonly options: NodeOptions;
+  /** Whether a call or an answer gets from one node to another. */
+  passes: (from: string, to: string) => boolean = () => true;
+  readonly #hosts = new Map<string, Host>();
+  readonly #calls: (() => void)[] = [];
+  #elapsedMs = 0;
+
+  constructor(options: NodeOptions) {
+    this.options = options;
+    for (const id of [1, 2, 3]) {
+      const host = this.host(`main/${id}`);
+      host.node = host.bootstrap(id, ["wnam", "enam", "weur"], options);
+    }
+    this.until(() => this.node("main/1").status()?.commitIndex === 1);
+  }
+
+  host(name: string): Host {
+    const host = this.#hosts.get(name) ?? new Host(name, this, this.#elapsedMs);
+    this.#hosts.set(name, host);
+    return host;
+  }
+
+  node(name: string): Node {
+    return this.host(name).node;
+  }
+
+  carry(from: string, to: string, arrive: (node: Node) => void): void {
+    this.#calls.push(() => this.passes(from, to) && arrive(this.node(to)));
+  }
+
+  /** The node loses its memory. */
+  restart(name: string): void {
+    const host = this.host(name);
+    host.forget();
+    host.node = new Node(host, this.options);
+  }
+
+  /** Asks a node, and lets time pass until it answers. */
+  ask(name: string, request: Request): Answer {
+    const answers = answersOf(this.node(name), request);
+    this.until(() => answers.length > 0);
+    return answers[0] as Answer;
+  }
+
+  /** Lets calls arrive and time pass until `isReached`, which is checked after each call. Throws after a minute. */
+  until(isReached: () => boolean): void {
+    for (const end = this.#elapsedMs + 60_000; !isReached(); ) {
+      for (const host of this.#hosts.values()) host.flush();
+      const call = this.#calls.shift();
+      if (call !== undefined) call();
+      else if (this.#elapsedMs > end) throw new Error(`never reached: ${isReached}`);
+      else if (!isReached()) this.#step();
+    }
+  }
+
+  pass(ms: number): void {
+    const end = this.#elapsedMs + ms;
+    this.until(() => this.#elapsedMs >= end);
+  }
+
+  #step(): void {
+    this.#elapsedMs += stepMs;
+    for (const host of [...this.#hosts.values()]) {
+      host.pass(stepMs);
+      if (host.alarmAt === null || host.alarmAt > host.now()) continue;
+      host.alarmAt = null;
+      host.node.alarm();
+    }
+  }
+}

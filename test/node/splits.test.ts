@@ -1,0 +1,227 @@
+import { describe, expect, test } from "vitest";
+import { slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import type { Query, Request } from "../../src/transport/protocol.ts";
+import { appendTo } from "../storage/fixture.ts";
+import { answersOf } from "./fake-host.ts";
+import { Fleet } from "./fleet.ts";
+import { options as plain } from "./leader.ts";
+
+const options = { ...plain, sleepAfterMs: 200, appendBytesMax: 200, tailEntries: 2 };
+const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
+const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x4000);
+const [high = "", otherHigh = ""] = names.filter((name) => slotOf(name) > 0x8001);
+const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
+const cuts = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
+
+const doing = (command: Command, slot?: number): Request => ({
+  kind: "command",
+  command,
+  ...(slot && { slot }),
+});
+const asking = (query: Query, consistency: "local" | "linearizable" = "linearizable"): Request => ({
+  ...{ kind: "query", query, consistency },
+  minIndex: toIndex(0),
+});
+const described = (name: string): Request => asking({ kind: "describe", name });
+const listed = asking({ kind: "names", prefix: "log", after: null, limit: 100 });
+const batch = (name: string, seq: number): Request =>
+  doing(appendTo(name, { producer: { id: "p", epoch: 0, seq } }));
+const forkOf = (name: string, sourceName: string): Command =>
+  createCommand(name, { fork: { sourceName, anchor: null, subOffset: 0, at: null } });
+
+/** A group with a log in each half, and three batches in each. */
+function filled(own = options): Fleet {
+  const fleet = new Fleet(own);
+  for (const name of [low, high]) {
+    fleet.ask("main/1", doing(createCommand(name)));
+    for (const seq of [0, 1, 2]) fleet.ask("main/1", batch(name, seq));
+  }
+  return fleet;
+}
+
+const stepOf = (fleet: Fleet, node = "main/1") => fleet.node(node).status()?.split?.step;
+const isBorn = (fleet: Fleet, node: string): boolean => fleet.node(node).status()?.phase === "started";
+
+function split(fleet: Fleet): void {
+  expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "split", at: 0x8000 });
+  fleet.until(() => stepOf(fleet) === undefined);
+}
+
+/** Cuts nodes off from the moment at which the step `split` is in the leader's log. */
+function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
+  fleet.ask("main/1", { kind: "split" });
+  fleet.until(() => stepOf(fleet) === "founding");
+  fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
+}
+
+describe("a split", () => {
+  test("moves the upper half to a group that is born asleep, and needs no election", () => {
+    const fleet = filled();
+    split(fleet);
+    for (const node of newNodes)
+      expect(fleet.node(node).status()).toMatchObject({ asleep: true, leader: 1, currentTerm: 2 });
+    expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+    expect(fleet.ask("main~8/1", batch(high, 2))).toMatchObject({ outcome: { duplicate: true, start: 2 } });
+    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3, term: 2 } });
+    expect(fleet.ask("main~8/1", batch(low, 3))).toMatchObject({ reason: "moved" });
+    expect(fleet.ask("main/3", listed)).toMatchObject({ result: { names: [low] } });
+    expect(fleet.ask("main~8/3", listed)).toMatchObject({ result: { names: [high] } });
+  });
+
+  test("leaves no record of the other half in either group, and then all nodes sleep", () => {
+    const fleet = filled();
+    split(fleet);
+    fleet.ask("main~8/1", batch(high, 3));
+    const nodes = ["main/1", "main/2", "main/3", ...newNodes];
+    fleet.until(() => nodes.every((node) => fleet.node(node).status()?.asleep));
+    const batches = (node: string) =>
+      fleet.host(node).database.sql.exec("SELECT count(*) AS n FROM entries WHERE count > 0").one().n;
+    expect(nodes.map(batches)).toEqual([3, 3, 3, 4, 4, 4]);
+  });
+
+  test("ends a read that waits at the tail of a moved log", () => {
+    const fleet = filled();
+    const page = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 1, waitMs: 50_000 } as const;
+    const answers = answersOf(fleet.node("main/2"), asking({ kind: "page", name: high, ...page }), 60_000);
+    splitWithout(fleet, newNodes);
+    fleet.pass(200);
+    expect(answers).toMatchObject([{ reason: "moved", cuts }]);
+  });
+
+  test("keeps a fork with its source, and its name leads there", () => {
+    const fleet = filled();
+    fleet.ask("main/1", doing(forkOf(otherLow, high)));
+    fleet.ask("main/1", doing(forkOf(otherHigh, low)));
+    split(fleet);
+    fleet.ask("main~8/1", batch(high, 3));
+    fleet.pass(1_000);
+    const slot = slotOf(high);
+    expect(fleet.ask("main/1", described(otherLow))).toMatchObject({ result: { kind: "moved", slot } });
+    expect(fleet.ask("main~8/1", doing(createCommand(otherHigh)))).toMatchObject({
+      outcome: { refusal: { reason: "moved", slot: slotOf(low) } },
+    });
+    expect(fleet.ask("main~8/2", { ...described(otherLow), slot })).toMatchObject({ result: { tail: 3 } });
+    fleet.ask("main~8/1", doing({ kind: "delete", name: otherLow }, slot));
+    expect(fleet.ask("main~8/1", doing(createCommand(otherLow), slot))).toMatchObject({
+      outcome: { fresh: true, state: { start: 3, slot } },
+    });
+  });
+
+  test("keeps the rows for a node that is cut off, until that node is born", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main~8/3"]);
+    for (let seq = 3; seq < 12; seq += 1) fleet.ask("main/1", batch(low, seq));
+    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    fleet.pass(3_000);
+    expect(fleet.node("main/1").status()?.split).toMatchObject({ step: "founding", waitsFor: [3] });
+    expect(fleet.node("main~8/3").start()).toBe(false);
+    fleet.restart("main~8/3");
+    fleet.passes = () => true;
+    fleet.until(() => stepOf(fleet) === undefined);
+    expect(fleet.ask("main~8/3", described(high))).toMatchObject({ result: { tail: 4 } });
+  });
+
+  test("is cancelled if a new node never answers, and the next one has another name", () => {
+    const fleet = filled();
+    fleet.passes = (_, to) => to !== "main~8/3";
+    fleet.ask("main/1", { kind: "split" });
+    expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ reason: "split-under-way" });
+    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    fleet.until(() => stepOf(fleet) === undefined);
+    fleet.until(
+      () => fleet.host("main~8/1").database.sql.exec("SELECT 1 FROM entries").toArray().length === 0,
+    );
+    expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ at: 0x8001 });
+    fleet.until(() => stepOf(fleet) === undefined);
+    expect(fleet.ask("main~8001/1", described(high))).toMatchObject({ result: { tail: 4 } });
+  });
+});
+
+describe("after a forced recovery at a node that knows only the plan", () => {
+  const lost = ["main/1", "main/2"];
+
+  function recover(fleet: Fleet, cutOff: readonly string[]): void {
+    fleet.passes = (from, to) => [from, to].every((node) => ![...lost, ...cutOff].includes(node));
+    fleet.pass(3_000);
+    expect(fleet.ask("main/3", { kind: "recover", lost: [1, 2] })).toMatchObject({ kind: "members" });
+  }
+
+  test("the upper half stays closed until the new group says that it serves", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3"]);
+    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    recover(fleet, newNodes);
+    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
+    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ reason: "not-leader" });
+    expect(fleet.ask("main/3", listed)).toMatchObject({ reason: "not-leader" });
+    expect(fleet.ask("main/3", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+    const cancel = { at: 0x8000, acceptsLoss: false };
+    expect(fleet.ask("main/3", { kind: "split", cancel })).toMatchObject({ reason: "in-doubt" });
+    fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    expect(fleet.ask("main/3", batch(high, 4))).toMatchObject({ reason: "moved", cuts });
+  });
+
+  test("the upper half comes back once most new nodes have promised never to be born", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3", ...newNodes]);
+    fleet.pass(100);
+    recover(fleet, ["main~8/1"]);
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
+    fleet.pass(15_000);
+    expect(newNodes.map((node) => isBorn(fleet, node))).toEqual([true, false, false]);
+  });
+});
+
+describe("a group by itself", () => {
+  const growing = { ...options, split: { groupsMax: 2, writesPerSecond: 20, afterMs: 1_200 } };
+
+  /** Appends 50 times a second, to the logs in turn. */
+  function load(fleet: Fleet, logs: readonly string[], ms: number, bytes = 4): void {
+    for (let at = 0; at < ms / 20; at += 1) {
+      fleet.ask("main/1", doing(appendTo(logs[at % logs.length] ?? "", { bytes })));
+      fleet.pass(20);
+    }
+  }
+
+  test("splits when its load is over the mark for long, and only up to the most groups", () => {
+    const fleet = filled(growing);
+    load(fleet, [low, high], 800);
+    fleet.pass(1_000);
+    load(fleet, [low, high], 800);
+    expect(fleet.node("main/1").status()?.cuts).toBeUndefined();
+    load(fleet, [low, high], 2_000);
+    expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
+    load(fleet, [low], 6_000);
+    expect(fleet.node("main/1").status()).toMatchObject({ cuts, overload: { reason: "groups-max" } });
+  });
+
+  test("does not split for one busy log with its forks, and says so", () => {
+    const fleet = filled(growing);
+    fleet.ask("main/1", doing(forkOf(otherHigh, low)));
+    load(fleet, [low, otherHigh], 4_000);
+    expect(fleet.node("main/1").status()).toMatchObject({
+      cuts: [],
+      overload: { mark: "load", reason: "uneven" },
+    });
+  });
+
+  test("splits when half of its storage is used, but not for one large log", () => {
+    const split = { ...growing.split, writesPerSecond: 1_000 };
+    const fleet = filled({ ...growing, split, storageBytesMax: 4_000_000, appendBytesMax: 100_000 });
+    load(fleet, [low], 6_000, 7_000);
+    expect(fleet.node("main/1").status()).toMatchObject({
+      cuts: [],
+      overload: { mark: "storage", reason: "uneven" },
+    });
+    fleet.ask("main/1", doing({ kind: "trim", name: low, before: 170 }));
+    load(fleet, [high], 2_600, 7_000);
+    load(fleet, [high], 3_000);
+    expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
+  });
+});
