@@ -25,7 +25,7 @@ export interface FoundPage {
 
 /** Tells a reader that a log has news. */
 export interface Bell {
-  /** Aborts when there is news, or when the bell is lost. */
+  /** Aborts when there is news, or when the bell is lost. Its reason is `"moved"` if a split has moved the log. */
   readonly rung: AbortSignal;
   close(): void;
 }
@@ -125,10 +125,11 @@ export class PageReader {
     const { from: seq, timestamp } = empty.page;
     const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
     const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
+    const isNews = ({ page }: FoundPage): boolean => page.tail !== seq || isEnd(page);
     if (this.#bell === null) {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
-      if (soon.page.tail !== seq || isEnd(soon.page)) return soon;
+      if (isNews(soon)) return soon;
       const at = { ...this.#visit({ ...call, deadline: endsAt }), cluster: this.#group };
       this.#bell = await this.#openBell(at, this.#log, empty);
     }
@@ -136,6 +137,13 @@ export class PageReader {
     if (rung?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), rung);
     if (rung?.aborted === false) return empty;
     this.close();
+    if (rung?.reason === "moved") {
+      // A split rings very many bells at once. The nodes of the new group have no room for so many calls that wait.
+      const { name } = this.#group;
+      const there = await inNode(0);
+      if (isNews(there)) return there;
+      if (this.#group.name !== name) return this.#wait(call, there, endsAt - world.now());
+    }
     // The node that answers may hear of the news later than the node that rang the bell.
     return inNode(endsAt - world.now());
   }

@@ -7,6 +7,7 @@ import { found } from "../routing/visit.ts";
 import type { AnswerOf } from "../transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../transport/protocol.ts";
 import type { TailMessage } from "./input.ts";
+import type { SocketTerms } from "./protocol.ts";
 
 /** The node of a session, which serves its requests. */
 export interface AskableNode {
@@ -14,6 +15,46 @@ export interface AskableNode {
   /** The time, ms since the epoch. */
   now(): number;
   pause(ms: number): Promise<void>;
+}
+
+/** A node, with the slot that its group never gives away. */
+export interface GroupNode extends AskableNode {
+  readonly firstSlot: number;
+}
+
+/**
+ * The node, as one session asks it. Each request carries the session's tenant and limits, and is about one log.
+ *
+ * A session remembers no range of slots, because a split can come at any time, and the leader knows of it first. If the group
+ * refuses a name, a fork may still live here under that name. So the session asks again, with a slot of this group. That is safe
+ * only because a session never creates a log.
+ */
+export function askedFor(node: GroupNode, { tenant, limits, alias }: SocketTerms): AskableNode {
+  const carried = { ...(tenant && { tenant }), ...(limits && { limits }) };
+  const ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
+    const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };
+    const byName = await node.ask<R>({ ...request, ...carried, ...slot });
+    if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
+    const byLife = await node.ask<R>({ ...request, ...carried, slot: node.firstSlot });
+    // Only the group of a name can say that it has no log.
+    return findsNoLife(byLife) ? byName : byLife;
+  };
+  return { now: node.now, pause: node.pause, ask };
+}
+
+function isAbout(request: Request, log: string): boolean {
+  if (request.kind === "query") return "name" in request.query && request.query.name === log;
+  if (request.kind === "command") return request.command.name === log;
+  return request.kind === "commands" && request.commands[0]?.name === log;
+}
+
+/** Whether the group knows no log of the name. Commands are decided together, so what one of them finds is true for all. */
+function findsNoLife(answer: Answer): boolean {
+  if (answer.kind === "outcomes") return answer.answers.some(findsNoLife);
+  if (answer.kind === "result") return answer.result.kind === "log-not-found";
+  if (answer.kind !== "outcome" || answer.outcome.kind !== "refused") return false;
+  const { refusal } = answer.outcome;
+  return refusal.reason === "log-not-found" && refusal.deleted !== true;
 }
 
 /** How long to look for a leader, ms: an election may be under way. */
@@ -40,7 +81,7 @@ export function isUndone(answer: Answer): boolean {
 
 /**
  * Finds where a tail begins, with a read that sees all acknowledged writes. Throws the problems `log-not-found`, `log-gone`,
- * `trimmed` and `beyond-tail`, and those of failures.
+ * `moved`, `trimmed` and `beyond-tail`, and those of failures.
  */
 export async function openTail(
   node: AskableNode,

@@ -47,7 +47,6 @@ export const messageFormat: TailFormat = {
     return kept.tail === tail ? kept.output : recordsOutput(tail, page);
   },
   end(tail, why, next) {
-    if (why.kind === "moved") return null;
     return textOf(why.kind === "dropped" ? { ...why, tail, resume: next } : { ...why, tail, next });
   },
 };
@@ -59,14 +58,18 @@ const eventFormat: TailFormat = {
     return { message, bytes: message.length };
   },
   end(_tail, why, next) {
-    if (why.kind === "dropped" || why.kind === "unreadable") return null;
+    // A stream that ends without an event makes its reader connect again.
+    if (why.kind === "dropped" || why.kind === "unreadable" || why.kind === "moved") return null;
     const more = why.kind === "trimmed" ? { earliest: why.earliest } : {};
     return utf8.encode(`id: ${next}\nevent: ${why.kind}\ndata: ${JSON.stringify({ next, ...more })}\n\n`);
   },
 };
 
-/** A bell rings once: its message uses all of its credit. If the tail ends, only the closing of the socket shows that. */
-const bellFormat: TailFormat = { records: () => ({ message: "news", bytes: 1 }), end: () => null };
+/** A bell rings once: its message uses all of its credit. Of the ends of its tail, it names only a move. */
+const bellFormat: TailFormat = {
+  records: () => ({ message: "news", bytes: 1 }),
+  end: (_tail, { kind }) => (kind === "moved" ? kind : null),
+};
 
 export const formats: Readonly<Record<Face, TailFormat>> = {
   session: messageFormat,

@@ -67,8 +67,8 @@ export async function openBell(at: Visit, log: string, after: FoundPage): Promis
   const socket = (await openSocket(at, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const ringing = new AbortController();
-  for (const event of ["message", "close", "error"] as const)
-    socket.addEventListener(event, () => ringing.abort());
+  socket.addEventListener("message", ({ data }) => ringing.abort(data));
+  for (const event of ["close", "error"] as const) socket.addEventListener(event, () => ringing.abort());
   socket.accept();
   return { rung: ringing.signal, close: () => socket.close(1000) };
 }

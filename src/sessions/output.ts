@@ -58,8 +58,8 @@ export const serverMessage = z
 
     message(
       "SessionTailOver",
-      "The tail is over: all of a closed log was sent, the log is deleted, or this replica's copy is damaged.",
-      { kind: z.enum(["closed", "deleted", "unreadable"]), tail: tailId, next },
+      "The tail is over: all of a closed log was sent, the log is deleted, this replica's copy is damaged, or a split has moved the log to another group.",
+      { kind: z.enum(["closed", "deleted", "unreadable", "moved"]), tail: tailId, next },
     ),
 
     message("SessionTrimmed", "The tail is over: its next records are trimmed.", {

@@ -1,5 +1,4 @@
 import type { Grant } from "../http/auth/auth.ts";
-import type { Slots } from "../log/slot.ts";
 import type { TailPosition } from "../node/reading/replica.ts";
 import type { Carried } from "../transport/protocol.ts";
 
@@ -37,7 +36,7 @@ export const closeCodes = {
   policy: 1008,
   tooBig: 1009,
   unreadable: 1011,
-  /** The node was removed from its cluster. */
+  /** The node was removed from its cluster, or a split has moved the only tail's log. */
   moved: 1012,
   /** The tenant sends far more than its share of the node's time allows, or leaves too much unread. */
   overloaded: 1013,
@@ -57,18 +56,12 @@ export interface SocketTerms extends Omit<Carried, "slot"> {
   readonly face: Face;
   /** The name of the cluster, as tokens and problems have it. */
   readonly cluster: string;
-  /** Only for a session in a cluster with several groups. */
-  readonly group?: SessionGroup;
+  /** Only for a session that an alias has led to its group: the name that the client chose, and the alias's slot. */
+  readonly alias?: { readonly log: string; readonly slot: number };
   /** The path that leads to the API, for the types of problems. */
   readonly prefix?: string;
   /** The client's permissions. */
   readonly grant: Grant;
-}
-
-/** The slots of a session's group. */
-export interface SessionGroup extends Slots {
-  /** The name that chose the group. If its slot is not among these slots, an alias has led here. */
-  readonly log: string | null;
 }
 
 /** What the Worker tells the node about a socket, after it has checked the token. */

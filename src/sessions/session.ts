@@ -1,16 +1,13 @@
 import { allows, assertAllowed } from "../http/auth/auth.ts";
 import { internalProblem, Problem, problemBody } from "../http/problem.ts";
 import { appendedJson } from "../http/records-out/schemas.ts";
-import { slotOf } from "../log/slot.ts";
 import type { FanOut } from "../node/reading/fan-out.ts";
 import type { TailEnd } from "../node/reading/replica.ts";
 import { failureProblem } from "../routing/attempts.ts";
-import { refusalProblem } from "../routing/refusal.ts";
 import { lowered } from "../soft-invariant.ts";
 import { costMs, type Shares } from "../transport/pace.ts";
-import type { Request } from "../transport/protocol.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
-import { type AskableNode, openTail } from "./ask.ts";
+import { type AskableNode, askedFor, type GroupNode, openTail } from "./ask.ts";
 import {
   type AppendMessage,
   parseMessage,
@@ -33,7 +30,7 @@ export interface Wire {
 }
 
 /** The node of a session. */
-export interface SessionNode extends AskableNode {
+export interface SessionNode extends GroupNode {
   readonly tails: FanOut;
   /** Bounds the tails of all of the node's sessions. */
   readonly tailPlaces: Shares;
@@ -71,7 +68,6 @@ export class Session implements TailHome {
   readonly format: TailFormat;
   readonly #wire: Wire;
   readonly #node: SessionNode;
-  /** Asks the node, and adds the session's tenant, limits and slot to each request. */
   readonly #asked: AskableNode;
   readonly #fixed: SocketTerms;
   readonly #tails: SessionTails;
@@ -192,26 +188,13 @@ export class Session implements TailHome {
     const { prefix, traceparent } = this.#fixed;
     const beganAt = this.#node.now();
     const { give, ...result } = await this.#begun(message, characters).catch((error: unknown): Answer => {
-      const problem = error instanceof Problem ? this.#explained(error, message) : internalProblem(error);
+      const problem = error instanceof Problem ? error : internalProblem(error);
       const said = { kind: "error", ...subjectOf(message), problem: problemBody(problem, prefix) } as const;
       return { outcome: problem.kind, give: this.#saying(said) };
     });
     const line = traceparent && requestLine(traceparent, message);
     if (line) this.#node.log({ ...line, ...result, duration_ms: this.#node.now() - beganAt });
     return give;
-  }
-
-  /**
-   * Turns `log-not-found` into `moved` if another group may have the log. This group can say that a log is missing only if the name
-   * belongs here: by its slot, by the alias that the Worker has followed, or because it had a log here.
-   */
-  #explained(problem: Problem, message: RequestMessage): Problem {
-    const { group } = this.#fixed;
-    if (group === undefined || problem.kind !== "log-not-found" || !("log" in message)) return problem;
-    const slot = slotOf(message.log);
-    const hasSlot = group.from <= slot && slot < group.until;
-    const isHere = hasSlot || message.log === group.log || problem.options.members?.deleted === true;
-    return isHere ? problem : refusalProblem({ reason: "moved", slot }, message.log);
   }
 
   /**
@@ -275,21 +258,6 @@ export class Session implements TailHome {
     this.close(closeCodes.policy, "the token has expired");
     return true;
   }
-}
-
-/**
- * The node, as one session asks it. Each request names a slot of this group, so the group looks for a log of any name: a fork may
- * live here under a name of another group. That is safe only because a session never creates a log.
- */
-function askedFor(node: AskableNode, { tenant, limits, group }: SocketTerms): AskableNode {
-  if (tenant === undefined && limits === undefined && group === undefined) return node;
-  const carried = {
-    ...(tenant && { tenant }),
-    ...(limits && { limits }),
-    ...(group && { slot: group.from }),
-  };
-  const { now, pause } = node;
-  return { now, pause, ask: <R extends Request>(request: R) => node.ask<R>({ ...request, ...carried }) };
 }
 
 /** The start of the log line for a request of a session, in the form of `servedLine`. */

@@ -97,6 +97,10 @@ export class Sockets implements SocketFace, SessionNode {
 
   readonly now = (): number => this.#parts.host.now();
 
+  get firstSlot(): number {
+    return this.#parts.node.replica?.slots.from ?? 0;
+  }
+
   log(line: object): void {
     console.log(JSON.stringify({ ...line, node: this.#parts.state.id.name }));
   }

@@ -46,7 +46,10 @@ export interface Carried {
   readonly tenant?: string;
   /** The limits in the request's token. */
   readonly limits?: Limits;
-  /** The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. */
+  /**
+   * The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. A request that can't
+   * create a log may name any slot of a group, to look for its log there.
+   */
   readonly slot?: number;
 }
 

@@ -1,16 +1,12 @@
 import { sign } from "hono/jwt";
 import { beforeEach, describe, expect, test } from "vitest";
+import { slotOf } from "../../src/log/slot.ts";
 import { type Harness, problem } from "../api/harness.ts";
 import { from, plain, Streams } from "../streams/streams.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
 
 // Of two groups, `main` has the slots of `orders`, `copy` and `later`, and `main~8` those of `source` and `other`.
-const [lower, upper] = [
-  { from: 0, until: 0x8000 },
-  { from: 0x8000, until: 0x1_0000 },
-];
-
 let api: Streams;
 beforeEach(async () => {
   api = new Streams({ LOCAL: "on", GROUPS: "2" });
@@ -31,16 +27,15 @@ async function opened(path: string, headers: Record<string, string> = upgrade, a
 
 describe("a session", () => {
   test.each([
-    ["orders", "main", lower],
-    ["source", "main~8", upper],
-    ["copy", "main~8", upper],
-    ["other", "main~8", upper],
-    [null, "main", lower],
-  ])("for the log %s opens in the group %s", async (log, group, slots) => {
-    expect(await opened(`/v1/sessions${log === null ? "" : `?log=${log}`}`)).toMatchObject({
-      group,
-      opening: { cluster: "main", group: { ...slots, log } },
-    });
+    ["orders", "main", undefined],
+    ["source", "main~8", undefined],
+    ["copy", "main~8", { log: "copy", slot: slotOf("source") }],
+    ["other", "main~8", undefined],
+    [null, "main", undefined],
+  ])("for the log %s opens in the group %s", async (log, group, alias) => {
+    const socket = await opened(`/v1/sessions${log === null ? "" : `?log=${log}`}`);
+    expect(socket).toMatchObject({ group, opening: { cluster: "main" } });
+    expect(socket?.opening.alias).toEqual(alias);
   });
 
   test("follows a name that has become a fork, although a node does not know that yet", async () => {
@@ -82,7 +77,7 @@ describe("a session", () => {
     api = new Streams();
     await api.put("orders", plain);
     api.nodes.asked.length = 0;
-    expect((await opened("/v1/sessions?log=other"))?.opening).not.toHaveProperty("group");
+    expect((await opened("/v1/sessions?log=other"))?.opening).not.toHaveProperty("alias");
     expect(api.nodes.asked).toHaveLength(1);
   });
 });
@@ -103,4 +98,26 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
     });
     expect(socket?.opening).not.toHaveProperty("slot");
   });
+});
+
+test("a long poll whose log moves waits for a bell in the new group, and in no node", async () => {
+  const { nodes } = api;
+  const [ask, socket] = [nodes.ask.bind(nodes), nodes.socket.bind(nodes)];
+  const cuts = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
+  // Until the first bell is open, `main` seems to be the only group.
+  nodes.ask = async (node, request, options) => {
+    const isSplit = nodes.sockets.length > 0;
+    const { answer } = await ask(isSplit ? node : { ...node, cluster: "main~8" }, request, options);
+    return { answer: isSplit ? { ...answer, cuts } : answer, members: null };
+  };
+  nodes.socket = async (node, opening) => {
+    const response = await socket(node, opening);
+    const bell = nodes.sockets[0]?.socket;
+    if (bell) bell.accept = () => bell.dispatchEvent(new MessageEvent("message", { data: "moved" }));
+    return response;
+  };
+  nodes.asked.length = 0;
+  expect(await api.sibling().read("source", "?from=1&wait=5000")).toMatchObject({ status: 200 });
+  expect(nodes.sockets.map(({ group }) => group)).toEqual(["main", "main~8"]);
+  for (const { request } of nodes.asked) expect(request).toMatchObject({ query: { waitMs: 0 } });
 });

@@ -67,6 +67,7 @@ export class Place implements SessionNode {
   readonly tailPlaces = new Shares(100);
   readonly room = new Shares(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
+  readonly firstSlot = 0;
   readonly logged: object[] = [];
   /** What was asked of the node. */
   readonly asked: Request[] = [];

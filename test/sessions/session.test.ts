@@ -1,7 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { everything } from "../../src/http/auth/auth.ts";
-import { ALIASES_LOG } from "../../src/log/limits.ts";
-import { encodeAlias } from "../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -376,49 +374,10 @@ describe("a tail", () => {
   });
 });
 
-describe("a session of one of several groups", () => {
-  // The group has the slots of `a`, `b` and `c`, but not those of `copy`, `later` and `orders`.
-  beforeEach(() => open({ group: { from: 0x8000, until: 0x1_0000, log: "later" } }));
-
-  test("serves a log with a name of another group, if the log is here, and also after a loss of memory", async () => {
-    place.run(createCommand("copy"));
-    ({ session, wire } = place.open(wire.saved ?? {}));
-    await say(append(1, { log: "copy" }), tail(1, { log: "copy" }));
-    expect(kinds()).toEqual(["welcome", "appended", "tailing", "records"]);
-    expect(place.asked.map(({ slot }) => slot)).toEqual([0x8000, 0x8000]);
-  });
-
-  test.each([
-    ["orders", "moved", "its slot is in another group"],
-    ["b", "moved", "its alias leads to another group"],
-    ["c", "log-not-found", "its slot is here"],
-    ["later", "log-not-found", "an alias has led the session here"],
-  ])("refuses %s with `%s` because %s, and goes on", async (log, kind) => {
-    place.run(createCommand(ALIASES_LOG));
-    place.run({
-      kind: "document",
-      name: ALIASES_LOG,
-      key: "b",
-      value: encodeAlias(1),
-      expectedVersion: null,
-    });
-    await say(append(1, { log }), tail(1, { log }), append(2));
-    expect(problems()).toEqual([`/problems/${kind}`, `/problems/${kind}`]);
-    expect(wire.said.at(-1)).toMatchObject({ kind: "appended", id: 2 });
-  });
-
-  test("tells a writer that a log was here and is deleted", async () => {
-    place.run(createCommand("copy"));
-    place.run({ kind: "delete", name: "copy" });
-    await say(append(1, { log: "copy" }));
-    expect(wire.said[1].problem).toMatchObject({ type: "/problems/log-not-found", deleted: true });
-  });
-
-  test("takes no slot from its client", async () => {
-    await say(append(1, { slot: 0 }), tail(1, { slot: 0 }));
-    expect(problems()).toEqual(["/problems/invalid-body", "/problems/invalid-body"]);
-    expect(place.asked).toEqual([]);
-  });
+test("a session takes no slot from its client", async () => {
+  await say(append(1, { slot: 0 }), tail(1, { slot: 0 }));
+  expect(problems()).toEqual(["/problems/invalid-body", "/problems/invalid-body"]);
+  expect(place.asked).toEqual([]);
 });
 
 describe("a token", () => {

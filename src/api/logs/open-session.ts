@@ -8,7 +8,7 @@ import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { route } from "../../routing/api-route.ts";
-import type { Cluster } from "../../routing/cluster.ts";
+import type { Holder } from "../../routing/groups.ts";
 import { ask, askGroup, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { clientMessage } from "../../sessions/input.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../sessions/open-socket.ts";
@@ -30,29 +30,29 @@ export const openSession = route({
   query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
   responses: { 101: { description: "The session has begun." } },
   schemas: { SessionClientMessage: clientMessage, SessionServerMessage: serverMessage },
-  async handle({ c, api, query, grant, visit }) {
+  async handle({ c, query, grant, visit }) {
     if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
     const protocol = protocolOf(c);
     const at = await visit();
     // A tenant must not learn where the logs of others are.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
-    const cluster = await groupOf(at, log);
-    const terms = api.roster.hasSeveral(cluster) ? { group: { ...api.roster.slots(cluster), log } } : {};
+    const { group: cluster, alias: slot } = await holderOf(at, log);
+    const terms = log === null || slot === null ? {} : { alias: { log, slot } };
     return openSocket({ ...at, cluster }, { face: "session", grant, protocol, position: null, ...terms });
   },
 });
 
 /** The group of a log, or else the first group. Its query also creates `main` if it does not exist yet, and finds out the members. */
-async function groupOf(at: Visit, log: string | null): Promise<Cluster> {
+async function holderOf(at: Visit, log: string | null): Promise<Holder> {
   if (log === null) {
     await askGroup(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
-    return at.cluster;
+    return { group: at.cluster, alias: null };
   }
   const query = { kind: "describe", name: log } as const;
-  const { result, group } = await ask(at, query, notOlderThan(0));
-  if (result.kind !== "log-not-found" || !at.api.roster.hasSeveral(group)) return group;
+  const found = await ask(at, query, notOlderThan(0));
+  if (found.result.kind !== "log-not-found" || !at.api.roster.hasSeveral(found.group)) return found;
   // A node that lags may not know an alias. A client that was told `moved` would then come back to the same group.
-  return (await ask(at, query, newest)).group;
+  return ask(at, query, newest);
 }
 
 /** A token that may neither read nor append in this cluster can't open a session. */
