@@ -1,0 +1,94 @@
+import { expect, test, vi } from "vitest";
+import { Timberline } from "../../src/client/timberline.ts";
+import { slotOf } from "../../src/log/slot.ts";
+import { useCluster } from "../cluster/local-cluster.ts";
+import { send } from "../cluster/requests.ts";
+import { Socket } from "../cluster/sockets.ts";
+
+const cluster = useCluster();
+
+const names = Array.from({ length: 60 }, (_, at) => `log-${at}`);
+const [stays = "", lowName = ""] = names.filter((name) => slotOf(name) < 0x8000);
+// These slots move twice: to the group `8`, and on to the group `c`.
+const [moves = "", highName = "", quiet = ""] = names.filter((name) => slotOf(name) >= 0xc000);
+
+const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at);
+const values = (records: AsyncIterable<{ readonly json?: unknown }>) =>
+  Array.fromAsync(records, ({ json }) => json);
+
+/** A session that follows the log `moves`. Throws if a node that lags has led it to the log's old group. */
+async function sessionWithTail(): Promise<Socket> {
+  const session = new Socket(cluster.url, `/v1/sessions?log=${moves}`);
+  await session.until("welcome");
+  session.say({ kind: "tail", tail: 0, log: moves, credit: 1_000_000 });
+  await expect.poll(() => session.said.length).toBeGreaterThan(1);
+  if (session.of("tailing").length > 0) return session;
+  session.close();
+  throw new Error(JSON.stringify(session.said));
+}
+
+/** Splits the group of the log `moves`. Returns a session of that group, once it has said that the log has moved. */
+async function split(group: string): Promise<Socket> {
+  const session = await vi.waitFor(sessionWithTail, 60_000);
+  const path = `/v1/clusters/main/groups/${group}/splits`;
+  // The group refuses until its last split is complete.
+  await expect.poll(async () => (await send(cluster.url, "POST", path)).status).toBe(202);
+  await session.until("moved");
+  return session;
+}
+
+test("producers, tails and consumers go on by themselves while their cluster splits twice", async () => {
+  const client = new Timberline({ url: cluster.url });
+  const stream = new URL(`/v1/stream/${quiet}`, cluster.url);
+  const plain = { "Content-Type": "text/plain" };
+  await fetch(stream, { method: "PUT", headers: plain, body: "before" });
+  const events = (await fetch(`${stream}?offset=-1&live=sse`)).text();
+  const polled = values(client.log(quiet).tail({ from: 1, via: "poll" }));
+  const single = new Socket(cluster.url, `/v1/logs/${quiet}/records`);
+  await single.until("tailing");
+
+  for (const name of [stays, moves]) await client.log(name).create();
+  await client.log(stays).fork(highName);
+  await client.log(moves).fork(lowName);
+  const logs = [stays, moves, highName, lowName].map((name) => client.log(name));
+  const reading = logs.map((log) =>
+    Promise.all([
+      ...(["websocket", "events", "poll"] as const).map((via) => values(log.tail({ from: 0, via }))),
+      values(log.tail({ from: 0, consistency: "local" })),
+      values(log.consume("worker", { lease: "5m" })),
+    ]),
+  );
+  let isSplit = false;
+  const writing = logs.map(async (log) => {
+    const producer = log.producer({ batchRecords: 2 });
+    const places: Promise<number>[] = [];
+    while (!isSplit) {
+      for (const _ of upTo(6)) places.push(producer.append({ json: places.length }).then(({ seq }) => seq));
+      // Some batches are always under way.
+      await places.at(-6);
+    }
+    places.push(producer.append({ json: places.length }, { close: true }).then(({ seq }) => seq));
+    await producer.close();
+    return Promise.all(places);
+  });
+
+  const first = await split("0");
+  const second = await split("8");
+  isSplit = true;
+  for (const [at, places] of (await Promise.all(writing)).entries()) {
+    const all = upTo(places.length);
+    expect(places).toEqual(all);
+    expect(await reading[at]).toEqual(Array(5).fill(all));
+  }
+
+  await fetch(stream, { method: "POST", headers: { ...plain, "Stream-Closed": "true" }, body: "after" });
+  expect((await events).match(/^data:[a-z]+$/gm)).toEqual(["data:before", "data:after"]);
+  expect(await polled).toHaveLength(1);
+  expect(await single.until("moved")).toEqual({ kind: "moved", tail: 0, next: 1 });
+  for (const [tail, log] of [stays, highName, moves, lowName].entries())
+    first.say({ kind: "tail", tail, log });
+  await first.until("error", 2);
+  expect(first.of("tailing")).toHaveLength(3);
+  expect(first.of("error")).toMatchObject([2, 3].map((tail) => ({ tail, problem: { status: 421 } })));
+  for (const socket of [single, first, second]) socket.close();
+});
