@@ -50,7 +50,7 @@ export function followSockets(plan: FollowerPlan, notes: Notes): Connect {
       isFirst = false;
       if (said.tail !== asking.tail) continue;
       next = take(said, next, notes, credit);
-      if (said.kind === "error" || said.kind === "unreadable") break;
+      if (["error", "unreadable", "moved"].includes(said.kind)) break;
     }
     wire.close();
   };
