@@ -86,7 +86,7 @@ describe("a volume becomes a part of its log", () => {
 describe("the object of a volume", () => {
   it("has a name that tells what it holds, and is another one for other contents", () => {
     const volume = volumeOf(4, 8, 3);
-    expect(parseName(nameOf(log, volume))).toEqual({ log, from: 4, until: 8, term: 3 });
+    expect(parseName(nameOf(log, volume))).toEqual({ slot: volume.slot, log, from: 4, until: 8, term: 3 });
     const other = { ...volume, parts: volume.parts.map((part) => ({ ...part, checksum: 8 })) };
     expect(nameOf(log, other)).not.toBe(nameOf(log, volume));
     expect(parseName("notes.txt")).toBeNull();

@@ -234,8 +234,8 @@ export const logMutants: readonly Mutant[] = [
     name: "readers that wait hear nothing of what a snapshot brings",
     suits: ({ nodes, options }) => nodes > 1 && options.tailEntries <= 3 && options.appendBytesMax === 1,
     file: "src/node/requests/waiting.ts",
-    original: "const logs = told < snapshot.index ? null :",
-    fault: "const logs = told < snapshot.index ? [] :",
+    original: "const logs = isAny ? null :",
+    fault: "const logs = isAny ? [] :",
   },
   {
     name: "followers hear of a commit with the next heartbeat",
