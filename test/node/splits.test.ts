@@ -1,61 +1,28 @@
 import { describe, expect, test } from "vitest";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Query, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
-import { Fleet } from "./fleet.ts";
-import { options as plain } from "./leader.ts";
-
-const options = { ...plain, sleepAfterMs: 200, appendBytesMax: 200, tailEntries: 2 };
-const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
-const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x4000);
-const [high = "", otherHigh = ""] = names.filter((name) => slotOf(name) > 0x8001);
-const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
-const cuts = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
-
-const doing = (command: Command, slot?: number): Request => ({
-  kind: "command",
-  command,
-  ...(slot && { slot }),
-});
-const asking = (query: Query, consistency: "local" | "linearizable" = "linearizable"): Request => ({
-  ...{ kind: "query", query, consistency },
-  minIndex: toIndex(0),
-});
-const described = (name: string): Request => asking({ kind: "describe", name });
-const listed = asking({ kind: "names", prefix: "log", after: null, limit: 100 });
-const batch = (name: string, seq: number): Request =>
-  doing(appendTo(name, { producer: { id: "p", epoch: 0, seq } }));
-const forkOf = (name: string, sourceName: string): Command =>
-  createCommand(name, { fork: { sourceName, anchor: null, subOffset: 0, at: null } });
-
-/** A group with a log in each half, and three batches in each. */
-function filled(own = options): Fleet {
-  const fleet = new Fleet(own);
-  for (const name of [low, high]) {
-    fleet.ask("main/1", doing(createCommand(name)));
-    for (const seq of [0, 1, 2]) fleet.ask("main/1", batch(name, seq));
-  }
-  return fleet;
-}
-
-const stepOf = (fleet: Fleet, node = "main/1") => fleet.node(node).status()?.split?.step;
-const isBorn = (fleet: Fleet, node: string): boolean => fleet.node(node).status()?.phase === "started";
-
-function split(fleet: Fleet): void {
-  expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "split", at: 0x8000 });
-  fleet.until(() => stepOf(fleet) === undefined);
-}
-
-/** Cuts nodes off from the moment at which the step `split` is in the leader's log. */
-function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
-  fleet.ask("main/1", { kind: "split" });
-  fleet.until(() => stepOf(fleet) === "founding");
-  fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
-}
+import type { Fleet } from "./fleet.ts";
+import {
+  asking,
+  batch,
+  cuts,
+  described,
+  doing,
+  filled,
+  forkOf,
+  high,
+  listed,
+  low,
+  newNodes,
+  options,
+  otherHigh,
+  otherLow,
+  split,
+  splitWithout,
+  stepOf,
+} from "./splitting.ts";
 
 describe("a split", () => {
   test("moves the upper half to a group that is born asleep, and needs no election", () => {
@@ -137,44 +104,6 @@ describe("a split", () => {
     expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ at: 0x8001 });
     fleet.until(() => stepOf(fleet) === undefined);
     expect(fleet.ask("main~8001/1", described(high))).toMatchObject({ result: { tail: 4 } });
-  });
-});
-
-describe("after a forced recovery at a node that knows only the plan", () => {
-  const lost = ["main/1", "main/2"];
-
-  function recover(fleet: Fleet, cutOff: readonly string[]): void {
-    fleet.passes = (from, to) => [from, to].every((node) => ![...lost, ...cutOff].includes(node));
-    fleet.pass(3_000);
-    expect(fleet.ask("main/3", { kind: "recover", lost: [1, 2] })).toMatchObject({ kind: "members" });
-  }
-
-  test("the upper half stays closed until the new group says that it serves", () => {
-    const fleet = filled();
-    splitWithout(fleet, ["main/3"]);
-    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
-    recover(fleet, newNodes);
-    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
-    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ reason: "not-leader" });
-    expect(fleet.ask("main/3", listed)).toMatchObject({ reason: "not-leader" });
-    expect(fleet.ask("main/3", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
-    const cancel = { at: 0x8000, acceptsLoss: false };
-    expect(fleet.ask("main/3", { kind: "split", cancel })).toMatchObject({ reason: "in-doubt" });
-    fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
-    fleet.until(() => stepOf(fleet, "main/3") === undefined);
-    expect(fleet.ask("main/3", batch(high, 4))).toMatchObject({ reason: "moved", cuts });
-  });
-
-  test("the upper half comes back once most new nodes have promised never to be born", () => {
-    const fleet = filled();
-    splitWithout(fleet, ["main/3", ...newNodes]);
-    fleet.pass(100);
-    recover(fleet, ["main~8/1"]);
-    fleet.until(() => stepOf(fleet, "main/3") === undefined);
-    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
-    fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
-    fleet.pass(15_000);
-    expect(newNodes.map((node) => isBorn(fleet, node))).toEqual([true, false, false]);
   });
 });
 

@@ -1,0 +1,52 @@
+import { describe, expect, test } from "vitest";
+import type { Fleet } from "./fleet.ts";
+import {
+  batch,
+  cuts,
+  filled,
+  high,
+  isBorn,
+  listed,
+  low,
+  newNodes,
+  splitWithout,
+  stepOf,
+} from "./splitting.ts";
+
+describe("after a forced recovery at a node that knows only the plan", () => {
+  const lost = ["main/1", "main/2"];
+
+  function recover(fleet: Fleet, cutOff: readonly string[]): void {
+    fleet.passes = (from, to) => [from, to].every((node) => ![...lost, ...cutOff].includes(node));
+    fleet.pass(3_000);
+    expect(fleet.ask("main/3", { kind: "recover", lost: [1, 2] })).toMatchObject({ kind: "members" });
+  }
+
+  test("the upper half stays closed until the new group says that it serves", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3"]);
+    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    recover(fleet, newNodes);
+    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
+    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ reason: "not-leader" });
+    expect(fleet.ask("main/3", listed)).toMatchObject({ reason: "not-leader" });
+    expect(fleet.ask("main/3", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+    const cancel = { at: 0x8000, acceptsLoss: false };
+    expect(fleet.ask("main/3", { kind: "split", cancel })).toMatchObject({ reason: "in-doubt" });
+    fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    expect(fleet.ask("main/3", batch(high, 4))).toMatchObject({ reason: "moved", cuts });
+  });
+
+  test("the upper half comes back once most new nodes have promised never to be born", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3", ...newNodes]);
+    fleet.pass(100);
+    recover(fleet, ["main~8/1"]);
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
+    fleet.pass(15_000);
+    expect(newNodes.map((node) => isBorn(fleet, node))).toEqual([true, false, false]);
+  });
+});

@@ -1,0 +1,57 @@
+import { expect } from "vitest";
+import { slotOf } from "../../src/log/slot.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import type { Query, Request } from "../../src/transport/protocol.ts";
+import { appendTo } from "../storage/fixture.ts";
+import { Fleet } from "./fleet.ts";
+import { options as plain } from "./leader.ts";
+
+export const options = { ...plain, sleepAfterMs: 200, appendBytesMax: 200, tailEntries: 2 };
+const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
+export const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x4000);
+export const [high = "", otherHigh = ""] = names.filter((name) => slotOf(name) > 0x8001);
+export const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
+export const cuts = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
+
+export const doing = (command: Command, slot?: number): Request => ({
+  kind: "command",
+  command,
+  ...(slot && { slot }),
+});
+export const asking = (query: Query, consistency: "local" | "linearizable" = "linearizable"): Request => ({
+  ...{ kind: "query", query, consistency },
+  minIndex: toIndex(0),
+});
+export const described = (name: string): Request => asking({ kind: "describe", name });
+export const listed = asking({ kind: "names", prefix: "log", after: null, limit: 100 });
+export const batch = (name: string, seq: number): Request =>
+  doing(appendTo(name, { producer: { id: "p", epoch: 0, seq } }));
+export const forkOf = (name: string, sourceName: string): Command =>
+  createCommand(name, { fork: { sourceName, anchor: null, subOffset: 0, at: null } });
+
+/** A group with a log in each half, and three batches in each. */
+export function filled(own = options): Fleet {
+  const fleet = new Fleet(own);
+  for (const name of [low, high]) {
+    fleet.ask("main/1", doing(createCommand(name)));
+    for (const seq of [0, 1, 2]) fleet.ask("main/1", batch(name, seq));
+  }
+  return fleet;
+}
+
+export const stepOf = (fleet: Fleet, node = "main/1") => fleet.node(node).status()?.split?.step;
+export const isBorn = (fleet: Fleet, node: string): boolean => fleet.node(node).status()?.phase === "started";
+
+export function split(fleet: Fleet): void {
+  expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "split", at: 0x8000 });
+  fleet.until(() => stepOf(fleet) === undefined);
+}
+
+/** Cuts nodes off from the moment at which the step `split` is in the leader's log. */
+export function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
+  fleet.ask("main/1", { kind: "split" });
+  fleet.until(() => stepOf(fleet) === "founding");
+  fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
+}
