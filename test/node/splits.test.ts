@@ -105,6 +105,15 @@ describe("a split", () => {
     fleet.until(() => stepOf(fleet) === undefined);
     expect(fleet.ask("main~8001/1", described(high))).toMatchObject({ result: { tail: 4 } });
   });
+
+  test("goes on while one new node copies slowly, and the others have nothing left to copy", () => {
+    const fleet = filled();
+    const host = fleet.host("main~8/3");
+    const ask = host.ask.bind(host);
+    host.ask = (...call) => host.after(0.8 * options.split.afterMs, () => ask(...call));
+    split(fleet);
+    expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
+  });
 });
 
 describe("a group by itself", () => {

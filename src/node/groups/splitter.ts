@@ -170,8 +170,11 @@ export class Splitter {
     // Whichever member survives a lost majority must know of the plan.
     const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= split.steps.planned);
     if (isKnown && contacts.every((contact) => this.#isReady(contact))) return "split";
-    const movedAt = isKnown ? Math.min(...contacts.map((contact) => contact.movedAt)) : this.#beganAt;
-    const isStuck = this.#parts.now() - movedAt > this.#options.split.afterMs;
+    // A node that has all rows gets no more while the group is idle, but it is not stuck.
+    const times = isKnown
+      ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
+      : [this.#beganAt];
+    const isStuck = this.#parts.now() - Math.min(...times) > this.#options.split.afterMs;
     return isStuck || count("given-up") + count("born") > 0 ? "cancelled" : null;
   }
 
