@@ -73,7 +73,7 @@ export const ALIASES_LOG = "_aliases";
 /** The log whose documents are the steps of a group's splits (decision 25). */
 export const GROUPS_LOG = "_groups";
 
-/** The logs that clients do not see. They have no slot: each group can have its own. */
+/** The logs that clients do not see. No split moves them: each group can have its own. */
 export const systemLogs: readonly string[] = [
   CATALOGUE,
   SUBSCRIPTIONS_LOG,

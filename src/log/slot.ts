@@ -16,9 +16,12 @@ export function slotOf(name: string): number {
   return mixed(crc32c.str(stem)) >>> 16;
 }
 
-/** A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose records it reads. */
+/**
+ * A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose records it reads. System
+ * logs have slot 0, which never moves: only the first group has records in them, and no other group may sweep their volumes.
+ */
 export const slotOfLife = ({ name, state }: Pick<Life, "name" | "state">): number =>
-  state.fork?.slot ?? state.slot ?? slotOf(name);
+  state.fork?.slot ?? state.slot ?? (systemLogs.includes(name) ? 0 : slotOf(name));
 
 /**
  * The last step of MurmurHash3, for the upper 16 bits. A CRC alone is linear: names that differ in one digit could all land

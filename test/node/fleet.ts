@@ -4,6 +4,7 @@ import type { Message } from "../../src/raft/messages.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import type { Answer, NodeAddress, Request } from "../../src/transport/protocol.ts";
 import { answersOf, FakeHost } from "./fake-host.ts";
+import type { MemoryBucket } from "./memory-bucket.ts";
 
 /** How far the clocks move in one step, ms. */
 const stepMs = 10;
@@ -18,6 +19,7 @@ class Host extends FakeHost {
     super();
     this.#name = name;
     this.#fleet = fleet;
+    this.archive = fleet.archive;
     this.pass(elapsedMs);
     this.node = new Node(this, fleet.options);
   }
@@ -72,14 +74,16 @@ class Host extends FakeHost {
 /** Whole nodes of any number of groups, with disks and links that take no time. `main` has three, and node 1 leads it. */
 export class Fleet {
   readonly options: NodeOptions;
+  readonly archive: MemoryBucket | null;
   /** Whether a call or an answer gets from one node to another. */
   passes: (from: string, to: string) => boolean = () => true;
   readonly #hosts = new Map<string, Host>();
   readonly #calls: (() => void)[] = [];
   #elapsedMs = 0;
 
-  constructor(options: NodeOptions) {
+  constructor(options: NodeOptions, archive: MemoryBucket | null = null) {
     this.options = options;
+    this.archive = archive;
     for (const id of [1, 2, 3]) {
       const host = this.host(`main/${id}`);
       host.node = host.bootstrap(id, ["wnam", "enam", "weur"], options);
@@ -119,6 +123,7 @@ export class Fleet {
   until(isReached: () => boolean): void {
     for (const end = this.#elapsedMs + 60_000; !isReached(); ) {
       for (const host of this.#hosts.values()) host.flush();
+      this.archive?.settle();
       const call = this.#calls.shift();
       if (call !== undefined) call();
       else if (this.#elapsedMs > end) throw new Error(`never reached: ${isReached}`);

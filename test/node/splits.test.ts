@@ -1,9 +1,11 @@
 import { describe, expect, test } from "vitest";
+import { CATALOGUE } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
-import type { Fleet } from "./fleet.ts";
+import { Fleet } from "./fleet.ts";
+import { MemoryBucket } from "./memory-bucket.ts";
 import {
   asking,
   batch,
@@ -113,6 +115,27 @@ describe("a split", () => {
     host.ask = (...call) => host.after(0.8 * options.split.afterMs, () => ask(...call));
     split(fleet);
     expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
+  });
+
+  test("leaves the archived catalogue to the first group, although its name has a slot of another one", () => {
+    const archive = { ...options.archive, rule: { afterBytes: 0, afterAgeMs: null }, patrolMs: 500 };
+    const bucket = new MemoryBucket();
+    const fleet = new Fleet({ ...options, sleepAfterMs: 0, archive }, bucket);
+    for (const _ of ["8", "4", "2"]) {
+      fleet.ask("main/1", { kind: "split" });
+      fleet.until(() => stepOf(fleet) === undefined);
+    }
+    expect(slotOf(CATALOGUE) >> 13).toBe(1);
+    fleet.ask("main/1", doing(createCommand(CATALOGUE)));
+    for (let at = 0; at < 4; at += 1) fleet.ask("main/1", doing(appendTo(CATALOGUE, { bytes: 60 })));
+    fleet.until(() => bucket.objects.size > 0);
+    const [volume = ""] = bucket.objects.keys();
+    const orphan = volume.replace(/^\w+/, "3fff");
+    bucket.objects.set(orphan, new Uint8Array(1));
+    for (let at = 0; at < 9; at += 1) fleet.ask("main~2/1", doing(createCommand(`log-${at}`), 0x2000));
+    fleet.until(() => !bucket.objects.has(orphan));
+    fleet.pass(4 * archive.patrolMs);
+    expect(bucket.objects.has(volume)).toBe(true);
   });
 });
 
