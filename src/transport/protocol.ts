@@ -427,7 +427,7 @@ export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly kind: "pulled";
   /** The first leader of the new group, if the last row is the step `split`; else null. */
   readonly leader: NodeId | null;
-  /** The split is cancelled or released, or there is none. */
+  /** The split is cancelled or released, or there is none. Or the node begins too late to be born. */
   readonly isOver: boolean;
   /** The last forced recovery that the node knows: see `Configuration`. */
   readonly recoveryTerm: number;

@@ -112,6 +112,11 @@ export class Fleet {
     host.node = new Node(host, this.options);
   }
 
+  /** The node loses its storage too. */
+  wipe(name: string): void {
+    this.#hosts.delete(name);
+  }
+
   /** Asks a node, and lets time pass until it answers. */
   ask(name: string, request: Request): Answer {
     const answers = answersOf(this.node(name), request);

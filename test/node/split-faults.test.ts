@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import type { Request } from "../../src/transport/protocol.ts";
 import type { Fleet } from "./fleet.ts";
 import {
   batch,
@@ -12,6 +13,24 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
+
+describe("a new node", () => {
+  test("that has lost its storage is not born again by a late call, because it may have voted", () => {
+    const fleet = filled();
+    const host = fleet.host("main/1");
+    const [ask, calls] = [host.ask.bind(host), new Map<number, Request>()];
+    host.ask = (to, request, ...rest) => {
+      calls.set(to.id, calls.get(to.id) ?? request);
+      ask(to, request, ...rest);
+    };
+    splitWithout(fleet, ["main~8/3"]);
+    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    fleet.wipe("main~8/2");
+    expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "given-up" });
+    fleet.pass(1_000);
+    expect(isBorn(fleet, "main~8/2")).toBe(false);
+  });
+});
 
 describe("after a forced recovery at a node that knows only the plan", () => {
   const lost = ["main/1", "main/2"];

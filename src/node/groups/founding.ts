@@ -101,7 +101,9 @@ export class Founding {
       after: this.upTo,
       bytesMax,
     } as const;
-    const request: Request = { kind: "query", query, consistency: "local", minIndex };
+    // The first pull must see the step `split` if that is committed: see `Splits.pulled`.
+    const consistency = this.upTo === 0 ? "linearizable" : "local";
+    const request: Request = { kind: "query", query, consistency, minIndex };
     this.#host.ask({ cluster: this.#origin.group, ...source }, request, electionTimeoutMs, (answer) => {
       this.#isPulling = false;
       const hasMore = this.#take(answer);

@@ -137,6 +137,8 @@ export class Splits {
     const split = this.openAt(upTo);
     const nothing = { kind: "pulled", recoveryTerm, entries: [], upTo: after, leader: null } as const;
     if (split?.at !== at) return { ...nothing, isOver: true };
+    // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
+    if (after === 0 && split.steps.split <= upTo) return { ...nothing, isOver: true };
     const end = toIndex(Math.min(upTo, split.steps.split));
     if (after >= end) return { ...nothing, isOver: false };
     const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, pulledRowsMax);
