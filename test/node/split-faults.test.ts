@@ -68,4 +68,14 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     fleet.pass(15_000);
     expect(newNodes.map((node) => isBorn(fleet, node))).toEqual([true, false, false]);
   });
+
+  test("the upper half stays with a born node, even if the others seem never to have been born", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3", "main~8/3"]);
+    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    fleet.wipe("main~8/2");
+    recover(fleet, []);
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+  });
 });

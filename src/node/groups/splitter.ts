@@ -161,10 +161,11 @@ export class Splitter {
       contacts.filter(({ answer }) => answer?.state === state).length;
     const isSplit = split.steps.split !== NEVER;
     if (this.#parts.splits.isInDoubt(split)) {
+      if (contacts.some(({ answer }) => answer === undefined)) return null;
+      // A born node may hold acknowledged records, whatever the others say: it may have gone on alone, or they lost their storage.
+      if (count("born") > 0) return isSplit ? "released" : "split";
       // Without a majority the new group has never committed anything, and never will.
-      if (count("given-up") > contacts.length / 2) return "cancelled";
-      if (count("born") === 0 || contacts.some(({ answer }) => answer === undefined)) return null;
-      return isSplit ? "released" : "split";
+      return count("given-up") > contacts.length / 2 ? "cancelled" : null;
     }
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
     // Whichever member survives a lost majority must know of the plan.
