@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import type { Fleet } from "./fleet.ts";
 import {
@@ -77,5 +78,17 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     recover(fleet, []);
     fleet.until(() => stepOf(fleet, "main/3") === undefined);
     expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+  });
+
+  test("the upper half is not the group's at the indexes of the doubt, by which the archive may be swept later", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3"]);
+    fleet.ask("main~8/1", batch(high, 3));
+    recover(fleet, newNodes);
+    const index = toIndex(fleet.node("main/3").status()?.commitIndex ?? 0);
+    fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    const query = { kind: "rows", after: index, bytesMax: 1, countMax: 1 } as const;
+    expect(fleet.node("main/3").replica?.result(query, index)).toMatchObject({ slots: { until: 0x8000 } });
   });
 });

@@ -57,7 +57,8 @@ export class Splits {
   slotsAt(index: Index): Slots {
     let slots = this.#first;
     for (const split of this.all) {
-      const isGone = (split.steps.split <= index || this.isInDoubt(split)) && split.steps.cancelled > index;
+      const isGone =
+        (split.steps.split <= index || this.isInDoubt(split, index)) && split.steps.cancelled > index;
       if (isGone && split.at > slots.from && split.at < slots.until) slots = { ...slots, until: split.at };
     }
     return slots;
@@ -99,10 +100,10 @@ export class Splits {
 
   /**
    * Whether a forced recovery came between the plan and its end. Entries may then be lost, so only the nodes of the new group can
-   * tell whether it serves.
+   * tell whether it serves. A later release does not end the doubt at an earlier `index`.
    */
-  isInDoubt(split: Split): boolean {
-    const isOpen = split.at > this.#first.from && split.steps.released === NEVER;
+  isInDoubt(split: Split, index = this.#raft.state.lastIndex): boolean {
+    const isOpen = split.at > this.#first.from && split.steps.released > index;
     return isOpen && split.recoveryTerm !== this.#raft.state.configuration.recoveryTerm;
   }
 
@@ -114,7 +115,7 @@ export class Splits {
     const slots = this.slotsAt(index);
     if (isWhole(slots)) return null;
     const unsure = this.all.find(
-      (split) => this.isInDoubt(split) && Math.min(split.steps.split, split.steps.cancelled) > index,
+      (split) => this.isInDoubt(split, index) && Math.min(split.steps.split, split.steps.cancelled) > index,
     );
     if (isForeign(request, slots))
       return unsure && !isForeign(request, this.#before(unsure)) ? "not-leader" : "moved";
