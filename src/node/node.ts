@@ -128,7 +128,7 @@ export class Node {
     else if (this.#founding === null) answer({ kind: "failure", reason: "no-such-cluster", leader: null });
     else {
       const since = this.#host.now();
-      this.#founding.wait(timeoutMs / 2, () => {
+      this.#founding.hold(request, timeoutMs / 2, () => {
         const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));
         if (this.#member === null) answer({ kind: "failure", reason: "not-leader", leader: null });
         else serveIn(this.#member, request, leftMs, mayHandOn, answer);

@@ -1,16 +1,20 @@
 import { describe, expect, test } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
+import { appendTo } from "../storage/fixture.ts";
+import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
 import {
   batch,
   cuts,
+  doing,
   filled,
   high,
   isBorn,
   listed,
   low,
   newNodes,
+  options,
   splitWithout,
   stepOf,
 } from "./splitting.ts";
@@ -30,6 +34,19 @@ describe("a new node", () => {
     expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "given-up" });
     fleet.pass(1_000);
     expect(isBorn(fleet, "main~8/2")).toBe(false);
+  });
+
+  test("holds no more bytes until its birth than a member would, and leaves room for other tenants", () => {
+    const fleet = filled();
+    splitWithout(fleet, newNodes);
+    const send = (tenant: string, bytes: number) =>
+      answersOf(fleet.node("main~8/1"), { ...doing(appendTo(high, { bytes })), tenant });
+    const large = options.uncommittedBytesMax / 5;
+    const answers = [send("a", large), send("a", large), send("a", large), send("b", 4)];
+    expect(answers).toMatchObject([[], expect.anything(), [{ reason: "not-leader" }], []]);
+    fleet.passes = () => true;
+    fleet.until(() => answers.every(({ length }) => length > 0));
+    expect(answers[3]).toMatchObject([{ outcome: { kind: "appended" } }]);
   });
 });
 

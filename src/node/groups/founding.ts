@@ -6,6 +6,7 @@ import type { Boot, Write } from "../../storage/contract.ts";
 import type { Answer, FoundRequest, Pulled, Request } from "../../transport/protocol.ts";
 import type { Host } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
+import { Load } from "../requests/load.ts";
 
 /** A node that nobody calls looks at its plan once in this many election timeouts. So it learns if the plan is cancelled. */
 const lookEveryTimeouts = 10;
@@ -13,8 +14,6 @@ const lookEveryTimeouts = 10;
 const retryPause = 1 / 10;
 /** How many indexes a node that has given up removes in one step. */
 const removedMax = 2_000;
-/** The most calls that wait for the birth. */
-const waitingMax = 1_024;
 
 /** A call that waits until the node has the rows up to `index`, or is born, or has given up. */
 interface Wait {
@@ -34,6 +33,7 @@ export class Founding {
   readonly #origin: Origin;
   readonly #onBirth: () => void;
   readonly #waits = new Set<Wait>();
+  readonly #load: Load;
   /** The members of the old group, in the order in which they are asked. */
   #sources: Origin["members"];
   /** How many pulls have brought nothing. After each, the next source is asked. */
@@ -51,6 +51,7 @@ export class Founding {
     this.#identity = boot.identity;
     this.#origin = origin;
     this.#onBirth = onBirth;
+    this.#load = new Load(options);
     this.#sources = origin.members;
     this.upTo = boot.snapshot.index;
     this.state = boot.hardState.isRemoved ? "given-up" : "pulling";
@@ -66,7 +67,7 @@ export class Founding {
 
   /** Calls `done` once: at the birth, after `timeoutMs`, or as soon as the node can't be born. Meanwhile the node pulls. */
   wait(timeoutMs: number, done: () => void, index = Number.POSITIVE_INFINITY): void {
-    if (this.state !== "pulling" || this.#waits.size >= waitingMax) {
+    if (this.state !== "pulling") {
       done();
       return;
     }
@@ -78,6 +79,20 @@ export class Founding {
     const cancel = this.#host.after(timeoutMs, end);
     this.#waits.add(wait);
     this.#pull();
+  }
+
+  /** As `wait`, for a request. It does not wait if a member would have no room for it. */
+  hold(request: Request, timeoutMs: number, done: () => void): void {
+    if (this.#load.refusal(request, 0) !== null) {
+      done();
+      return;
+    }
+    const admitted = this.#load.admit(request);
+    this.wait(timeoutMs, () => {
+      admitted.served();
+      admitted.answered();
+      done();
+    });
   }
 
   /** The alarm rang. */
