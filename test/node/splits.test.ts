@@ -185,4 +185,12 @@ describe("a group by itself", () => {
     load(fleet, [high], 3_000);
     expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
   });
+
+  test("waits twice as long after each further split that was cancelled, because each copy is billed", () => {
+    const fleet = filled({ ...growing, split: { ...growing.split, afterMs: 300 } });
+    fleet.passes = (_, to) => !to.includes("~");
+    load(fleet, [low, high], 8_000);
+    // Attempts begin after about 0.6, 2, 4.5 and 8.5 s.
+    expect(fleet.node("main/1").status()?.cuts).toHaveLength(3);
+  });
 });

@@ -1,4 +1,5 @@
 import { holds, maySplit, middleOf, type Slots, slotOfLife } from "../../log/slot.ts";
+import { NEVER } from "../../log/splits.ts";
 import type { Life, LogView } from "../../log/view.ts";
 import type { LogHead } from "../../storage/contract.ts";
 import type { Overload } from "../../transport/status.ts";
@@ -96,9 +97,11 @@ export class Growth {
     const isOverMark = raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.mark / 2;
     this.#largeSince = isOverMark ? (this.#largeSince ?? host.now()) : null;
     if (!isOverMark) this.#unevenBytes = 0;
-    const isResting = splits.all.some(
-      ({ timestamp }) => Math.abs(host.now() - timestamp) < coolDown * afterMs,
-    );
+    // Each attempt is billed. So the pause doubles with each further split in a row that was cancelled.
+    const cancelled =
+      splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
+    const restMs = coolDown * afterMs * 2 ** Math.max(0, cancelled - 1);
+    const isResting = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < restMs);
     const mayBegin = !isResting && maySplit(this.#slots, groupsMax);
     const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * weighAgainAt;
     if (!mayBegin || !isUnweighed) this.#weighing = null;
