@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { decodeLogEntry, encodeLogEntry } from "../../src/log/entry-codec.ts";
+import { decodeLogEntry, encodeLogEntry, isDocument } from "../../src/log/entry-codec.ts";
 import { CodecError, pack } from "../../src/log/packed.ts";
 import { type LogEntry, type LogState, toSeq } from "../../src/log/types.ts";
 import { newestFormat } from "../../src/raft/format.ts";
@@ -17,7 +17,7 @@ const bound = fc.option(natural);
 const base = { start: seq, bytes: natural, timestamp: natural };
 const batch = { count: natural, records: fc.uint8Array() };
 
-const state: fc.Arbitrary<LogState> = fc.record({
+const withoutSlot: fc.Arbitrary<LogState> = fc.record({
   start: seq,
   createdAt: natural,
   earliest: seq,
@@ -47,6 +47,10 @@ const state: fc.Arbitrary<LogState> = fc.record({
   changedAt: fc.record({ life: natural, fencingToken: natural, settings: natural }),
 });
 
+const state = fc
+  .tuple(withoutSlot, fc.option(fc.nat(0xffff)))
+  .map(([rest, slot]): LogState => (slot === null ? rest : { ...rest, slot }));
+
 const part = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
 const volume = fc.record({
   ...{ slot: natural, term: natural, from: seq, until: seq, bytes: natural, timestamp: natural },
@@ -75,6 +79,21 @@ describe("a log entry", () => {
         expect(decodeLogEntry(encodeLogEntry(entry))).toEqual(entry);
       }),
     );
+  });
+
+  it("shows without decoding whether it is a document", () => {
+    fc.assert(
+      fc.property(anyEntry, (entry) => {
+        expect(isDocument(encodeLogEntry(entry))).toBe(entry.kind === "document");
+      }),
+    );
+  });
+
+  it("keeps the slot of its log, also slot 0, and gets none that it did not have", () => {
+    const plain = madeLog("a", 0, 1);
+    const placed = { ...plain, state: { ...plain.state, slot: 0 } };
+    expect(decodeLogEntry(encodeLogEntry(placed))).toHaveProperty("state.slot", 0);
+    expect(decodeLogEntry(encodeLogEntry(plain))).not.toHaveProperty("state.slot");
   });
 
   it("keeps its bytes when others are encoded after it", () => {

@@ -82,3 +82,22 @@ describe("following the writers", () => {
     expect(() => optionsFrom({ ...vars, FOLLOW_WRITERS: value })).toThrow('must be "on" or "off"');
   });
 });
+
+describe("when a group splits by itself", () => {
+  it("comes from the configuration", () => {
+    const { split } = optionsFrom({ GROUPS_MAX: "4", SPLIT_WRITES_PER_SECOND: "50", SPLIT_AFTER_MS: "2000" });
+    expect(split).toEqual({ groupsMax: 4, writesPerSecond: 50, afterMs: 2_000 });
+  });
+
+  it.each(["", "0", "3", "32", "04"])(
+    "is refused for a number of groups that halving can't give: %j",
+    (value) => {
+      expect(() => optionsFrom({ GROUPS_MAX: value })).toThrow("GROUPS_MAX must be one of 1, 2, 4, 8, 16");
+    },
+  );
+
+  it.each(["", "0", "-5", "1.5", "many"])("is refused for a mark that is not a count: %j", (value) => {
+    for (const name of ["SPLIT_WRITES_PER_SECOND", "SPLIT_AFTER_MS"])
+      expect(() => optionsFrom({ [name]: value })).toThrow(name);
+  });
+});
