@@ -1,8 +1,10 @@
 /// <reference lib="esnext.typedarrays" />
 
 import { isRefused } from "../log/outcome.ts";
+import type { Cut } from "../log/splits.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
+import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "./answers.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import type { Answer, Failure, FailureReason, NodeAddress, Reply, Request } from "./protocol.ts";
@@ -163,17 +165,25 @@ export interface Deletion {
   readonly isErased: boolean;
 }
 
+/** The nodes that came after the first ones of a group, as far as one of its nodes knows. The catalogue does not name them. */
+export interface Offspring {
+  /** The nodes that were added to the group, removed ones included. */
+  readonly added: readonly NodeId[];
+  /** The group's own splits, at any step. Even the nodes of a cancelled plan may hold rows. */
+  readonly splits: readonly Cut[];
+}
+
 /**
  * Tells a node of a deletion, or that it was taken back. The first call restarts the node, so only the second call gets an
- * answer. Throws `TransportError`.
+ * answer. Null: the node belongs to no cluster. Throws `TransportError`.
  */
 export async function tellDeletion(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
   deletion: Deletion,
-): Promise<void> {
-  const tell = () => control(nodes, address, paths.deletion, deletion);
-  await tell().catch(tell);
+): Promise<Offspring | null> {
+  const tell = () => control<Offspring | null>(nodes, address, paths.deletion, deletion);
+  return tell().catch(tell);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { decide } from "../../src/log/decide.ts";
 import { isRefused, type Outcome } from "../../src/log/outcome.ts";
-import { firstSlotsOf } from "../../src/log/slot.ts";
+import { firstSlotsOf, type Home } from "../../src/log/slot.ts";
 import type { Command } from "../../src/log/types.ts";
 import { isForeign } from "../../src/node/groups/splits.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
@@ -19,7 +19,7 @@ import type { AskOptions, Nodes } from "../../src/routing/world.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
-import type { Deletion } from "../../src/transport/calls.ts";
+import type { Deletion, Offspring } from "../../src/transport/calls.ts";
 import type {
   Answer,
   Failure,
@@ -162,9 +162,10 @@ export class FakeNodes implements Nodes {
     return true;
   }
 
-  async tellDeletion(address: NodeAddress, deletion: Deletion): Promise<void> {
+  async tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null> {
     this.#reach(address);
     this.deletions.set(nameOf(address), deletion);
+    return null;
   }
 
   /** The nodes of `main` have no place for a socket, so readers wait in their calls. */
@@ -235,7 +236,10 @@ export class FakeNodes implements Nodes {
     if (request.kind === "members") return this.#change(address.cluster, leader, request.change);
     const decided = (command: Command): OutcomeAnswer => ({
       kind: "outcome",
-      outcome: this.#carryOut(address.cluster, command),
+      outcome: this.#carryOut(address.cluster, command, {
+        slots: firstSlotsOf(node.identity),
+        slot: request.slot,
+      }),
     });
     if (request.kind === "command") return decided(request.command);
     if (request.kind !== "commands") throw new Error("fake nodes don't split");
@@ -305,10 +309,10 @@ export class FakeNodes implements Nodes {
     return { kind: "result", result: evaluate(query, storage, index, undefined, slots), index };
   }
 
-  #carryOut(cluster: string, command: Command): Outcome {
+  #carryOut(cluster: string, command: Command, home: Home): Outcome {
     const storage = this.#log(cluster);
     const last = lastIndexOf(storage);
-    const decision = decide(command, storage.view(last), this.clock);
+    const decision = decide(command, storage.view(last), this.clock, this.clock, home);
     if (decision.kind !== "propose") return decision.outcome;
     const index = toIndex(last + 1);
     storage.write(persist({ append: [entryOf(index, decision.entry)] }));

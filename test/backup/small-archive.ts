@@ -1,7 +1,7 @@
 import { archival, nameOf, nextVolume } from "../../src/log/archive.ts";
 import { concat } from "../../src/log/bytes.ts";
 import { checksumOf, encodePart } from "../../src/log/entry-codec.ts";
-import { slotOfLife } from "../../src/log/slot.ts";
+import { allSlots, slotOfLife } from "../../src/log/slot.ts";
 import { toSeq, type Volume } from "../../src/log/types.ts";
 import { PartCache } from "../../src/node/archive/part-cache.ts";
 import { PartsMissing } from "../../src/node/archive/reading.ts";
@@ -61,10 +61,10 @@ export class SmallArchive {
     this.storage.write(persist({ append: [command(last + 1, entry)] }));
   }
 
-  ask<Q extends Query>(query: Q, upTo: Index): ResultOf<Q> {
+  ask<Q extends Query>(query: Q, upTo: Index, slots = allSlots): ResultOf<Q> {
     if (query.kind === "pull") throw new Error("nothing splits here");
     for (;;) {
-      const result = resultOf(query, this.storage, upTo, this.#shelf);
+      const result = resultOf(query, this.storage, upTo, this.#shelf, slots);
       if (!(result instanceof PartsMissing)) return result as ResultOf<Q>;
       this.#shelf.fetch(result.places, {
         tenant: "",
