@@ -8,7 +8,8 @@ import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
 import { invalidParameter } from "../../http/validation.ts";
 import type { Settings } from "../../log/types.ts";
 import type { FoundPage, PageReader } from "../../routing/page-reader.ts";
-import { lastsWithin, renew, type Visit, visit, waitWithin } from "../../routing/visit.ts";
+import { lastsWithin, renew, type Visit, waitWithin } from "../../routing/visit.ts";
+import { callOf } from "../../routing/world.ts";
 import { positionAt } from "../../sessions/ask.ts";
 import { openSocket, protocolOf } from "../../sessions/open-socket.ts";
 import { type Face, ONLY_TAIL, TAIL_CREDIT } from "../../sessions/protocol.ts";
@@ -82,7 +83,7 @@ function lastsMs({ at, expiresAt }: Followed, state: Settings): number | null {
 function renewals({ c, at, log, query }: Followed, state: Settings): readonly Beat[] {
   if (state.ttlSeconds === null) return [];
   const renewed = async (): Promise<void> =>
-    renew(await visit(c, at.api, query.timeout_ms), log, state, true);
+    renew({ ...at, call: callOf(c, at.api.world, query.timeout_ms) }, log, state, true);
   // If the log is gone, the node ends the tail. If no node answers, the renewal is tried again later.
   const run = () => renewed().catch(nullIfProblem);
   return [{ everyMs: waitWithin(state, longestBeatMs), run }];
