@@ -1,6 +1,7 @@
 import { CONSUMER_PREFIX, decodeConsumer, decodeLimits, hasLimits, type Limits } from "../log/documents.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
+import { firstSlotOf, holds } from "../log/slot.ts";
 import {
   type Ancestor,
   type DocumentEntry,
@@ -12,7 +13,15 @@ import {
   toSeq,
 } from "../log/types.ts";
 import { isLate, type Moment } from "./moment.ts";
-import { BackupError, type Head, type LogRow, logRowsOf, type Part, type WholeGroup } from "./parts.ts";
+import {
+  BackupError,
+  type End,
+  type Head,
+  type LogRow,
+  logRowsOf,
+  type Part,
+  type WholeGroup,
+} from "./parts.ts";
 
 /** A log as it is found in a backup. */
 export interface FoundLog {
@@ -70,6 +79,8 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   for await (const part of parts) {
     if (part.kind === "head") head = part;
     if (head === null) break;
+    // The last file says which groups there are.
+    if (part.kind === "head" && firstSlotOf(part.cluster) === 0) groups.clear();
     if (part.kind === "end") groups.set(head.cluster, { head, end: part });
     for (const row of logRowsOf(part)) {
       const key = lifeKey(head.cluster, row.log);
@@ -82,10 +93,10 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   }
   const [cluster] = groups.keys();
   if (cluster === undefined) throw new BackupError("cut", "It is empty.");
-  // The first group has the subscriptions, and the other groups have only copies of its limits.
-  const newest = newestOf(
-    [...lives.values()].filter(({ group, name }) => group === cluster || !isSystemLog(name)),
-  );
+  // A name's newest life in a group may belong to another group. Then its older lives are over too.
+  const ofGroups = [...Map.groupBy(lives.values(), ({ group }) => group).values()];
+  const inGroups = ofGroups.flatMap((own) => [...newestOf(own).values()]);
+  const newest = newestOf(inGroups.filter((life) => life.countsIn(groups.get(life.group)?.end)));
   const documents = [...(newest.get(SUBSCRIPTIONS_LOG)?.documents ?? [])];
   const subscriptions = new Map(
     documents
@@ -141,6 +152,16 @@ class Life {
     if (other === undefined) return true;
     if (other.group === this.group) return this.id > other.id;
     return (this.#state?.changedAt.life ?? 0) > (other.#state?.changedAt.life ?? 0);
+  }
+
+  /**
+   * Whether the life belongs to its group at the group's end. After a split, both groups have the states of the other half's logs,
+   * and delete them. The first group has the subscriptions, and the other groups have only copies of its limits.
+   */
+  countsIn(end: End | undefined): boolean {
+    const [name, state] = [this.name, this.#state];
+    if (end === undefined || name === null || state === null) return false;
+    return isSystemLog(name) ? end.slots.from === 0 : holds(end.slots, { name, state });
   }
 
   add({ entry }: LogRow, late: boolean): void {

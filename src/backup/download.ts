@@ -5,9 +5,9 @@ import { backoffMs, pause } from "../client/pause.ts";
 import { groupIdAt } from "../log/slot.ts";
 import {
   BackupError,
+  continues,
   decodePart,
   framesOf,
-  isSameBackup,
   type Part,
   type Position,
   type WholeGroup,
@@ -98,7 +98,7 @@ async function* received(
   try {
     for await (const next of answered(connection, cluster, position)) {
       const { part } = next;
-      if (part.kind === "head" && position.head !== null && isSameBackup(part, position.head)) continue;
+      if (part.kind === "head" && position.head !== null && continues(part, position.head)) continue;
       if (!position.isNext(part) || (part.kind === "head" && !position.continuesEarlier(part)))
         throw beganAsAnother();
       yield next;

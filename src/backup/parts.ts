@@ -14,7 +14,8 @@ const mark = "timberline-backup";
 /**
  * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). They come in the order of their
  * slots. A group begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
- * range of slots. Each part is one frame. Indexes, and so the ids of logs, count in each group alone.
+ * range of slots. Only logs in that range count: a split leaves rows of the other half in both groups. Each part is one frame.
+ * Indexes, and so the ids of logs, count in each group alone.
  */
 export type Part = Head | Rows | Archived | End;
 
@@ -29,11 +30,19 @@ export interface Head {
   readonly since: number;
   /** The term of the group's last forced recovery; 0: there was none. A recovery can lose rows that are already backed up. */
   readonly recoveryTerm: number;
+  /** Where the group's slots ended when the answer began. Absent: at the last slot. */
+  readonly until?: number;
 }
 
-/** Whether two heads belong to the same backup, so that one answer can continue the other. */
-export const isSameBackup = (a: Head, b: Head): boolean =>
-  a.cluster === b.cluster && a.since === b.since && a.recoveryTerm === b.recoveryTerm;
+/**
+ * Whether an answer with this head can continue earlier parts, whose slots ended at `until`. A group can lose slots meanwhile. But
+ * if a cancelled split gives slots back, the earlier parts lack their archived records.
+ */
+export function continues(head: Head, earlier: Head, until = earlier.until ?? SLOTS): boolean {
+  const { cluster, since, recoveryTerm } = earlier;
+  const isSame = head.cluster === cluster && head.since === since && head.recoveryTerm === recoveryTerm;
+  return isSame && (head.until ?? SLOTS) <= until;
+}
 
 /** All live rows in (after, upTo], and maybe some rows that later rows replace. */
 interface Rows {
@@ -88,7 +97,7 @@ export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
 function fieldsOf(part: Part): readonly unknown[] {
   switch (part.kind) {
     case "head":
-      return [mark, backupVersion, part.cluster, part.since, part.recoveryTerm];
+      return [mark, backupVersion, part.cluster, part.since, part.recoveryTerm].concat(part.until ?? []);
     case "rows":
       return ["rows", part.after, part.upTo, part.entries.map(fromEntry)];
     case "archived":
@@ -120,7 +129,12 @@ export class Position {
 
   /** This backup, or the earlier one, has all rows of the present group up to this index. */
   get after(): Index {
-    return this.upTo ?? this.#earlier?.[this.groups.length]?.end.index ?? toIndex(0);
+    return this.upTo ?? this.#earlierGroup?.end.index ?? toIndex(0);
+  }
+
+  /** The present group in the earlier backup. A group that has split off since is not there, and begins with its first row. */
+  get #earlierGroup(): WholeGroup | undefined {
+    return this.#earlier?.find(({ end }) => end.slots.from === this.slot);
   }
 
   get isEmpty(): boolean {
@@ -145,11 +159,10 @@ export class Position {
     return head.cluster === groupNameAt(clusterNameOf(cluster), this.slot) && head.since === since;
   }
 
-  /** Whether the earlier backup, if there is one, has the same head for the present group. */
+  /** Whether this head continues the present group of the earlier backup, if that has the group. */
   continuesEarlier(head: Head): boolean {
-    if (this.#earlier === null || this.#earlier.length === 0) return true;
-    const earlier = this.#earlier[this.groups.length];
-    return earlier !== undefined && isSameBackup(head, earlier.head);
+    const earlier = this.#earlierGroup;
+    return earlier === undefined || continues(head, earlier.head, earlier.end.slots.until);
   }
 
   /** Goes past the next part. */
@@ -217,11 +230,16 @@ export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   }
 }
 
-function toHead([version, cluster, since, recoveryTerm]: readonly unknown[]): Head {
+function toHead([version, cluster, since, recoveryTerm, until]: readonly unknown[]): Head {
   if (toNatural(version) > backupVersion)
     throw new BackupError("newer", "A newer version of Timberline wrote it: use that one.");
   const counts = { since: toNatural(since), recoveryTerm: toNatural(recoveryTerm) };
-  return { kind: "head", cluster: toText(cluster), ...counts };
+  return {
+    kind: "head",
+    cluster: toText(cluster),
+    ...counts,
+    ...(until !== undefined && { until: toNatural(until) }),
+  };
 }
 
 function toRows([after, upTo, rows]: readonly unknown[]): Rows {

@@ -84,6 +84,31 @@ test.each([
   await expect(download(cluster, "main", await open())).rejects.toThrow("another backup");
 });
 
+test("a backup goes on after its group has lost slots, but not after a cancelled split has given some back", async () => {
+  const lower = { ...head(), until: 0x8000 };
+  const upper = [
+    { ...head(), cluster: "main~8" },
+    rows(0, 2),
+    { ...end, slots: { from: 0x8000, until: 0x1_0000 } },
+  ];
+  const halfEnd = { ...end, slots: { from: 0, until: 0x8000 } };
+  const split = clusterOf([[head(), rows(0, 1)], [lower, rows(1, 2), halfEnd], upper], []);
+  const groups = await download(split, "main", await open());
+  expect(groups).toHaveLength(2);
+  rmSync(join(directory, "file"));
+  const cancelled = clusterOf(
+    [
+      [lower, rows(0, 1)],
+      [head(), rows(1, 2), end],
+    ],
+    [],
+  );
+  await expect(download(cancelled, "main", await open())).rejects.toThrow("another backup");
+  const later = await BackupFile.open(join(directory, "later"), groups);
+  onTestFinished(() => later.close());
+  await expect(download(clusterOf([[head(), end]], []), "main", later)).rejects.toThrow("another backup");
+});
+
 test("a backup does not go on with a cluster that ends before it", async () => {
   const problem = { type: "/problems/invalid-request", status: 400, detail: "after is beyond the end" };
   const cluster = clusterOf([[head(), rows(0, 1)], Response.json(problem, { status: 400 })], []);

@@ -1,72 +1,19 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
-import { allLogs, contentsOf, oneLog } from "../../src/backup/contents.ts";
-import { download } from "../../src/backup/download.ts";
+import { readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { contentsOf } from "../../src/backup/contents.ts";
 import { theEnd } from "../../src/backup/moment.ts";
-import { frame, framesOf, type WholeGroup } from "../../src/backup/parts.ts";
-import { stepsOf } from "../../src/backup/replay.ts";
-import { BackupFile } from "../../src/cli/backup/back-up.ts";
+import { frame, framesOf } from "../../src/backup/parts.ts";
 import { groupsIn, partsIn } from "../../src/cli/backup/parts-in.ts";
-import { sendSteps } from "../../src/cli/backup/send-steps.ts";
-import { Connection } from "../../src/client/connection.ts";
 import { pack } from "../../src/log/packed.ts";
-import { groupNameAt, SLOTS, slotOf } from "../../src/log/slot.ts";
+import { groupNameAt, SLOTS } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
-import type { RestoreCommand } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { Harness, problem } from "../api/harness.ts";
+import { type Harness, problem } from "../api/harness.ts";
 import { appendTo, begun, forkOf, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
+import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
 import { backUp, compact, inPieces } from "./rounds.ts";
 import { SmallArchive } from "./small-archive.ts";
-
-const directory = mkdtempSync(join(tmpdir(), "timberline-groups-"));
-afterAll(() => rmSync(directory, { recursive: true }));
-let files = 0;
-
-function fileOf(bytes: Uint8Array = new Uint8Array()): string {
-  const path = join(directory, `${++files}`);
-  writeFileSync(path, bytes);
-  return path;
-}
-
-const clusterWith = (groups: number): Harness => new Harness({ LOCAL: "on", GROUPS: `${groups}` });
-
-/** The first name with this beginning that belongs to the k-th of four groups. */
-function nameIn(k: number, beginning: string): string {
-  for (let at = 0; ; at += 1) if (slotOf(`${beginning}${at}`) >> 14 === k) return `${beginning}${at}`;
-}
-
-/** Each request comes to a new isolate, which knows neither the groups nor an alias. */
-function connectionTo(api: Harness): Connection {
-  const root = "http://timberline.localhost";
-  const fetch = (url: string, { method = "GET", body = null }: RequestInit) =>
-    api.sibling().request(method, url.slice(root.length), { body });
-  return new Connection({ url: root, fetch });
-}
-
-async function backedUp(api: Harness, earlier: readonly WholeGroup[] = [], path = fileOf()): Promise<string> {
-  const file = await BackupFile.open(path, earlier);
-  await download(connectionTo(api), "main", file).finally(() => file.close());
-  return path;
-}
-
-/** The steps for all logs, or for `log` under the name `copy`. */
-async function stepsIn(paths: readonly string[], log?: string): Promise<AsyncIterable<RestoreCommand>> {
-  const contents = await contentsOf(partsIn(paths), theEnd);
-  const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
-  if (selection === null) throw new Error(`there is no ${log}`);
-  const options = { from: "file", until: theEnd, keepsAll: false, tails: new Map() };
-  return stepsOf(() => partsIn(paths), selection, options);
-}
-
-async function restore(api: Harness, paths: readonly string[], log?: string): Promise<Harness> {
-  const target = { url: "", cluster: "main", token: undefined };
-  await sendSteps({ main: connectionTo(api), target }, await stepsIn(paths, log), () => undefined, 0);
-  return api;
-}
 
 const [a, b, gone] = [nameIn(0, "a"), nameIn(1, "b"), nameIn(2, "gone")];
 /** The key of the first fork's alias looks like that of a consumer. */
@@ -74,10 +21,6 @@ const [fork, deeper, orphan] = [nameIn(3, "c:"), nameIn(0, "deeper"), nameIn(1, 
 /** A plain log under the name of a deleted fork. */
 const reused = nameIn(2, "reused");
 const names = [a, b, gone, fork, deeper, orphan, reused];
-
-async function done(answer: Promise<{ readonly status: number }>): Promise<void> {
-  expect((await answer).status).toBeLessThan(300);
-}
 
 async function lived(groups: number): Promise<Harness> {
   const api = clusterWith(groups);
@@ -108,9 +51,6 @@ async function seen(api: Harness): Promise<unknown> {
   });
   return Promise.all(all);
 }
-
-const dataOf = async (api: Harness, name: string) =>
-  (await api.read(name)).json.records.map(({ data }: { data: string }) => data);
 
 test.each([
   [4, 1],
@@ -170,13 +110,14 @@ test("archived records come from the archive of their own group", async () => {
 });
 
 test("of two logs with one name, which a lost alias can leave, only the newer one is restored", async () => {
-  const archives = [2_000, 1_000].map((now, others) => {
+  const archives = [2_000, 1_000].map((now, group) => {
     const storage = begun(memoryStorage());
-    run(storage, [...(others > 0 ? [createCommand("other")] : []), createCommand("twice")], { now });
+    const made = group === 0 ? [createCommand(a)] : [createCommand(gone), forkOf(gone, a)];
+    run(storage, made, { now });
     return new SmallArchive(storage);
   });
   const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
-  expect(logs.filter(({ name }) => name === "twice")).toMatchObject([{ group: "main" }]);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main" }]);
 });
 
 describe("a backup of several groups", () => {
@@ -260,6 +201,20 @@ describe("a request with steps for several groups", () => {
     }
     const { logs } = (await api.send("GET", "/v1/logs?prefix=log&limit=1000")).json;
     expect(logs.map(({ tail }: { tail: number }) => tail)).toEqual(many.map(() => 5));
+  });
+
+  test("makes at most 16 calls in a turn, however many slots its aliases have", async () => {
+    const api = clusterWith(4);
+    const pairs = many.slice(0, 40).map((name) => [nameIn(0, `${name}-`), nameIn(1, `${name}-`)] as const);
+    for (const [source, name] of pairs) await done(send(api, [begin(source), begin(name, source)]));
+    const ask = api.nodes.ask.bind(api.nodes);
+    let [open, most] = [0, 0];
+    api.nodes.ask = (...args) => {
+      most = Math.max(most, ++open);
+      return ask(...args).finally(() => open--);
+    };
+    const skips = pairs.map(([, name]) => skip(name));
+    expect([(await send(api, skips)).status, most]).toEqual([204, 16]);
   });
 
   test("answers in time if the groups are slow", async () => {

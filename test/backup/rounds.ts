@@ -6,6 +6,7 @@ import { partsOf } from "../../src/backup/parts.ts";
 import { type ReplayOptions, stepsOf } from "../../src/backup/replay.ts";
 import { decide } from "../../src/log/decide.ts";
 import { pack } from "../../src/log/packed.ts";
+import { firstSlotsOf } from "../../src/log/slot.ts";
 import type { RestoreCommand } from "../../src/log/types.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
 import { newest, type Visit } from "../../src/routing/visit.ts";
@@ -21,6 +22,7 @@ export async function backUp(
   after: Index = toIndex(0),
   cluster = { name: "main", groups: 1 },
 ): Promise<readonly Uint8Array[]> {
+  const slots = firstSlotsOf({ cluster: cluster.name, groups: cluster.groups });
   let isFirst = true;
   const query = async (_call: unknown, _cluster: unknown, request: () => QueryRequest) => {
     const { query: asked } = request();
@@ -28,14 +30,14 @@ export async function backUp(
     isFirst = false;
     const index = lastIndex(archive.storage);
     const small = asked.kind === "rows" ? { ...asked, bytesMax: 1_000, countMax: 3 } : asked;
-    return { kind: "result", result: archive.ask(small, index), index };
+    return { kind: "result", result: archive.ask(small, index, slots), index };
   };
   const api = {
     router: { query },
-    roster: { mark: () => ({ recoveryTerm: 0 }), exact: () => cluster },
+    roster: { mark: () => ({ recoveryTerm: 0 }) },
     world: { now: () => 5_000 },
   };
-  const source = new BackupSource(async () => ({ api, cluster }) as unknown as Visit);
+  const source = new BackupSource(() => ({ api, cluster }) as unknown as Visit);
   const first = await source.rowsAfter(after, newest);
   const parts: Uint8Array[] = [];
   for await (const part of source.partsAfter(after, first, 1)) parts.push(part);

@@ -6,11 +6,13 @@ import { invalidParameter } from "../../http/validation.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
+import { hasSlot, SLOTS } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
 import { binary, queryWith, route } from "../../routing/api-route.ts";
 import { askGroup, type Freshness, inGroup, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
+import { callOf } from "../../routing/world.ts";
 import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
 
 const backupType = "application/vnd.timberline.backup";
@@ -27,7 +29,7 @@ const backupQuery = queryWith({
 export const backupCluster = route({
   summary: "Back up a cluster",
   description:
-    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several groups, an answer has one group, and the backup is all groups in their order.",
+    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several groups, an answer has one group, and the backup is all groups in their order: each begins at the slot where the one before it ends.",
   allows: "admin",
   problems: ["group-not-found"],
   query: backupQuery,
@@ -37,9 +39,11 @@ export const backupCluster = route({
       content: { [backupType]: binary() },
     },
   },
-  async handle({ c, query, visit }) {
+  async handle({ c, api, query, visit }) {
     const after = toIndex(query.after);
-    const source = new BackupSource(async () => inGroup(await visit(), query.group));
+    // The path is read only now: while the body is sent, the request no longer has its route's parameters.
+    const { cluster } = await inGroup(await visit(), query.group);
+    const source = new BackupSource(() => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) }));
     const first = await source.rowsAfter(after, newest);
     if (after > first.index)
       throw invalidParameter("query", "after", `is beyond the last index, ${first.index}`);
@@ -84,7 +88,7 @@ const queriesMax = 900;
  */
 export class BackupSource {
   /** Each query has a deadline of its own. */
-  readonly #visit: () => Promise<Visit>;
+  readonly #visit: () => Visit;
   #queries = 0;
   /**
    * The backup must reach this index. An entry up to here may have trimmed archived records before they were read. Then the
@@ -92,14 +96,14 @@ export class BackupSource {
    */
   #endMin = 0;
 
-  constructor(visit: () => Promise<Visit>) {
+  constructor(visit: () => Visit) {
     this.#visit = visit;
   }
 
   async rowsAfter(after: Index, consistency: Freshness): Promise<QueryAnswer<Rows>> {
     this.#queries += 1;
     const query = { kind: "rows", after, bytesMax: partBytesMax, countMax: partRowsMax } as const;
-    return askGroup(await this.#visit(), query, consistency);
+    return askGroup(this.#visit(), query, consistency);
   }
 
   /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
@@ -108,14 +112,21 @@ export class BackupSource {
     first: QueryAnswer<Rows>,
     since: number,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    const { api, cluster } = await this.#visit();
+    const { api, cluster } = this.#visit();
     const { recoveryTerm } = api.roster.mark(cluster);
+    const { until } = first.result.slots;
     // A recovery may lose entries that earlier parts contain. Later parts must not continue such a history.
     const requireOneHistory = (): void => {
       if (api.roster.mark(cluster).recoveryTerm !== recoveryTerm)
         throw new Error("the cluster lost entries while it was backed up");
     };
-    yield encodePart({ kind: "head", cluster: cluster.name, since, recoveryTerm });
+    yield encodePart({
+      kind: "head",
+      cluster: cluster.name,
+      since,
+      recoveryTerm,
+      ...(until < SLOTS && { until }),
+    });
     let reached = after;
     let page = first;
     for (;;) {
@@ -129,19 +140,25 @@ export class BackupSource {
       if (reached === endMin) break;
       page = await this.rowsAfter(reached, notOlderThan(endMin));
       requireOneHistory();
+      // Earlier parts lack the archived records of slots that come back.
+      if (page.result.slots.until > until)
+        throw new Error("a split was cancelled while the cluster was backed up");
     }
     requireOneHistory();
     const { slots } = page.result;
     yield encodePart({ kind: "end", index: page.index, at: api.world.now(), slots });
   }
 
-  /** A page of rows. The records of a volume come before its row, so that a backup with the row always has the records too. */
+  /**
+   * A page of rows. The records of a volume come before its row, so that a backup with the row always has the records too. The
+   * volumes of another group's logs are left out: that group may have removed them.
+   */
   async *#partsOf({ result, index }: QueryAnswer<Rows>, after: Index): AsyncGenerator<Part, void, undefined> {
-    const { entries, upTo, isArchived } = result;
+    const { entries, upTo, isArchived, slots } = result;
     let [reached, begin] = [after, 0];
     for (const [at, entry] of entries.entries()) {
       const archive = isArchived ? archiveIn(entry) : null;
-      if (archive === null) continue;
+      if (archive === null || !hasSlot(slots, archive.volume.slot)) continue;
       yield* this.#archived(archive, index);
       yield { kind: "rows", after: reached, upTo: entry.index, entries: entries.slice(begin, at + 1) };
       [reached, begin] = [entry.index, at + 1];
@@ -154,7 +171,7 @@ export class BackupSource {
     for (let next = from; next < until; ) {
       this.#queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: partBytesMax } as const;
-      const answer = await askGroup(await this.#visit(), query, notOlderThan(index));
+      const answer = await askGroup(this.#visit(), query, notOlderThan(index));
       const { result } = answer;
       this.#endMin = Math.max(this.#endMin, answer.index);
       if (result.entries.length > 0) yield { kind: "archived", entries: result.entries };

@@ -4,8 +4,8 @@ import { failureProblem } from "../../routing/attempts.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { carryOut, leftMs, type Visit } from "../../routing/visit.ts";
 
-/** The most turns of one request. A turn makes a call to each of up to 16 groups, and a Worker may make only 1,000 calls. */
-const turnsMax = 32;
+/** The most turns of one request, and the most calls of a turn. A Worker may make only 1,000 calls. */
+const [turnsMax, callsMax] = [32, 16];
 
 /**
  * Carries out the steps of a restore. Returns how many of the first steps are done: all with one group, else at least one. Some
@@ -15,7 +15,7 @@ export async function takeSteps(at: Visit, steps: readonly RestoreCommand[]): Pr
   const hasSeveralGroups = (): boolean => (at.api.roster.groups(at.cluster)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
   if (hasSeveralGroups()) return inTurns(at, steps);
-  // A new isolate learns the number of groups from this answer. Then the steps that were done can be done again.
+  // A new isolate learns the groups from this answer, and any isolate a first split. Then the steps that were done can be done again.
   try {
     if ((await sendToGroup(at, steps)).length === 0) return steps.length;
   } catch (error) {
@@ -45,20 +45,30 @@ async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<num
   return left[0] === undefined ? steps.length : steps.indexOf(left[0]);
 }
 
-/** Sends each step to the group that holds its log, as far as this isolate knows. Returns the steps that are not done, in order. */
+/**
+ * Sends each step to the group that holds its log, as far as this isolate knows. Returns the steps that are not done, in order. A
+ * call carries one slot, which must be true of all its logs: the group checks only that slot, and may create the logs there.
+ */
 async function sendToHolders(
   at: Visit,
   steps: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
   const { api, call, cluster } = at;
   const holderOf = ({ name }: RestoreCommand) => api.groups.holder(cluster, name);
-  const sent = [...Map.groupBy(steps, (step) => holderOf(step).group)].map(([group, own]) => {
-    // The slot only shows the node that the request is for its group. So the slot of any alias serves for all steps.
-    const [slot] = own.flatMap((step) => holderOf(step).alias ?? []);
-    const carried = { ...call.carried, ...(slot !== undefined && { slot }) };
-    return sendToGroup({ api, call: { ...call, carried }, cluster: group }, own);
-  });
-  const undone = new Set((await Promise.all(sent)).flat());
+  const send = async (own: readonly RestoreCommand[], order: number): Promise<readonly RestoreCommand[]> => {
+    if (own[0] === undefined || order >= callsMax) return own;
+    const { group, alias } = holderOf(own[0]);
+    const carried = { ...call.carried, ...(alias !== null && { slot: alias }) };
+    try {
+      return await sendToGroup({ api, call: { ...call, carried }, cluster: group }, own);
+    } catch (error) {
+      // The group has named a split. Steps that were done can be done again.
+      if (own.some((step) => holderOf(step).group.name !== group.name)) return own;
+      throw error;
+    }
+  };
+  const calls = Map.groupBy(steps, (step) => holderOf(step).alias ?? holderOf(step).group.name);
+  const undone = new Set((await Promise.all([...calls.values()].map(send))).flat());
   return steps.filter((step) => undone.has(step));
 }
 

@@ -78,7 +78,7 @@ export function evaluate(
     return { kind: "quotas", quotas: storedQuotas(query.tenant, storage.view(upTo)) };
   const reading = new Reading(storage, cache, upTo);
   const { view } = reading;
-  if (query.kind === "archived") return archived(query, reading);
+  if (query.kind === "archived") return archived(query, reading, slots);
   if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
   if (query.kind === "ends")
     return { kind: "ends", ends: headsIn(slots, query.names, storage, upTo).flatMap(endsOf) };
@@ -142,9 +142,12 @@ function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: 
   };
 }
 
-function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading): Archived {
+/** A log that a split has moved has no batches here. Its new group may have removed the volumes. */
+function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
+  const life = isWhole(slots) ? null : reading.view.lifeOf(log);
+  const isMoved = life !== null && !holds(slots, life);
   const first = toSeq(Math.max(from, firstNeeded(log, reading.view)));
-  if (first >= until) return { kind: "archived", entries: [], next: until };
+  if (isMoved || first >= until) return { kind: "archived", entries: [], next: until };
   const range = { log, from: first, until, recordsMax: Number.POSITIVE_INFINITY, bytesMax };
   const entries = reading.entries(range, until);
   return { kind: "archived", entries, next: toSeq(endOf(entries.map(toStoredBatch)) ?? until) };

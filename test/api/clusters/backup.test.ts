@@ -48,6 +48,19 @@ describe("a backup", () => {
     expect((await partsIn(answer))[0]).not.toEqual(head);
   });
 
+  test("of another cluster has all its pages from that cluster", async () => {
+    await api.send("PUT", "/v1/clusters/eu");
+    await api.send("PUT", "/v1/clusters/eu/logs/b");
+    for (let count = 0; count < 3; count++)
+      await api.sendJson("POST", "/v1/clusters/eu/logs/b/records", {
+        records: [{ data: "x".repeat(900_000) }],
+      });
+    api.nodes.asked.length = 0;
+    const parts = await partsIn(await api.request("GET", "/v1/clusters/eu/backup"));
+    expect(parts.at(-1)).toMatchObject({ kind: "end", index: 5 });
+    expect(new Set(api.nodes.asked.map(({ group }) => group))).toEqual(new Set(["eu"]));
+  });
+
   test("can be made of a cluster that is full", async () => {
     const ask = api.nodes.ask.bind(api.nodes);
     vi.spyOn(api.nodes, "ask").mockImplementation(async (address, request, options) => {
@@ -116,6 +129,19 @@ describe("a backup", () => {
     });
     const response = await api.request("GET", "/v1/clusters/main/backup");
     await expect(response.arrayBuffer()).rejects.toThrow("lost entries");
+  });
+
+  test("breaks off if a cancelled split gives slots back", async () => {
+    for (let count = 0; count < 2; count++) await api.appendRecords("a", { data: "x".repeat(900_000) });
+    const ask = api.nodes.ask.bind(api.nodes);
+    vi.spyOn(api.nodes, "ask").mockImplementationOnce(async (address, request, options) => {
+      const reply = await ask(address, request, options);
+      if (reply.answer.kind === "result")
+        Object.assign(reply.answer.result, { slots: { from: 0, until: 1 } });
+      return reply;
+    });
+    const response = await api.request("GET", "/v1/clusters/main/backup");
+    await expect(response.arrayBuffer()).rejects.toThrow("a split was cancelled");
   });
 
   test("does not go on beyond its end", async () => {
