@@ -14,6 +14,7 @@ import type { Message } from "../raft/messages.ts";
 import { committedConfiguration } from "../raft/state.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
+import type { Offspring } from "../transport/calls.ts";
 import type { Answer, FoundAnswer, FoundRequest, Members, Request } from "../transport/protocol.ts";
 import type { MemberMeasures, PeerStatus, Status } from "../transport/status.ts";
 import { Founding } from "./groups/founding.ts";
@@ -61,6 +62,18 @@ export class Node {
   /** The members, as far as this node knows; null for a node that belongs to no cluster. */
   get configuration(): Configuration | null {
     return this.#member?.raft.state.configuration ?? this.#boot?.identity.configuration ?? null;
+  }
+
+  /** Who else must hear of the cluster's deletion. Null for a node that belongs to no cluster. */
+  get offspring(): Offspring | null {
+    const { identity, configuration } = this;
+    if (identity === null || configuration === null) return null;
+    const ids = Array.from({ length: configuration.nextId - 1 }, (_, at) => at + 1);
+    const { all = [], bornAt = 0 } = this.#member?.splits ?? {};
+    const splits = all
+      .filter(({ steps }) => steps.planned > bornAt)
+      .map(({ at, regions }) => ({ at, regions }));
+    return { added: ids.slice(identity.regions.length), splits };
   }
 
   /**

@@ -1,11 +1,12 @@
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf } from "../log/slot.ts";
-import type { Deletion } from "../transport/calls.ts";
+import type { Deletion, Offspring } from "../transport/calls.ts";
 import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliverer.ts";
+import type { NodeAddress } from "../transport/protocol.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll, survey } from "./bootstrap.ts";
-import { type Cluster, groupsOf } from "./cluster.ts";
+import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
 import { clusterNotFound, type Listed } from "./directory.ts";
 import { type Api, leftMs } from "./visit.ts";
 import type { Call } from "./world.ts";
@@ -63,17 +64,27 @@ async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
 
 /**
  * What the catalogue says of the cluster of a group, for a node whose own knowledge may be outdated. If the time to erase the cluster has
- * come, this call decides the erasure, permanently and for all nodes.
+ * come, this call decides the erasure, permanently and for all nodes. An erased node can't name its `offspring` any more, so they
+ * are told first. Throws `TransportError` if one of them can't be reached.
  */
 export async function truthOf(
   { directory, world }: Api,
   call: Call,
   group: string,
+  offspring: Offspring | null = null,
 ): Promise<Deletion | null> {
   const listed = await directory.find(call, clusterNameOf(group));
   if (listed === null) return null;
   const isDue = listed.eraseAt !== null && listed.eraseAt <= world.now() && !listed.isErased;
-  return deletionOf(group, isDue ? await directory.put(call, { ...listed, isErased: true }) : listed);
+  const truth = isDue ? await directory.put(call, { ...listed, isErased: true }) : listed;
+  if (truth.isErased)
+    await tellNodes(
+      call,
+      truth,
+      addressesOf(truth, group, offspring),
+      new Set(listedNodes(truth).map(nameOf)),
+    );
+  return deletionOf(group, truth);
 }
 
 async function listedAs({ directory }: Api, call: Call, name: string): Promise<Listed> {
@@ -116,16 +127,47 @@ async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
   return listed;
 }
 
-/** Tells all nodes that the cluster ever had. Throws `TransportError`. */
-async function tellNodes({ nodes }: Call, listed: Listed): Promise<void> {
+/**
+ * Tells all nodes that the cluster ever had: `addresses`, and the offspring that each node names in its answer. A deleted node
+ * plans no split, so none is missed. Leaves out the nodes in `told`, and adds the others to it. Throws `TransportError` once all
+ * that can be reached are told.
+ */
+async function tellNodes(
+  call: Call,
+  listed: Listed,
+  addresses = listedNodes(listed),
+  told = new Set<string>(),
+): Promise<void> {
+  const tell = async (address: NodeAddress): Promise<void> => {
+    if (told.has(nameOf(address))) return;
+    told.add(nameOf(address));
+    const offspring = await call.nodes.tellDeletion(address, deletionOf(address.cluster, listed));
+    await tellNodes(call, listed, addressesOf(listed, address.cluster, offspring), told);
+  };
+  const failed = (await Promise.allSettled(addresses.map(tell))).find((one) => one.status === "rejected");
+  if (failed !== undefined) throw failed.reason;
+}
+
+/** The nodes that the catalogue names: those of the bootstrap's groups. */
+function listedNodes(listed: Listed): readonly NodeAddress[] {
   const ids = Array.from({ length: listed.nodes }, (_, at) => at + 1);
-  const addresses = groupsOf(listed.cluster).flatMap(({ name: cluster, regions }) =>
+  return groupsOf(listed.cluster).flatMap(({ name: cluster, regions }) =>
     ids.map((id) => ({ cluster, id, region: regions[id - 1] ?? "" })),
   );
-  await Promise.all(
-    addresses.map((address) => nodes.tellDeletion(address, deletionOf(address.cluster, listed))),
-  );
 }
+
+/** The addresses of a group's offspring. The nodes of a plan need their regions, because this may be the call that places them. */
+function addressesOf(
+  { cluster }: Listed,
+  group: string,
+  offspring: Offspring | null,
+): readonly NodeAddress[] {
+  const { added = [], splits = [] } = offspring ?? {};
+  const founded = splits.flatMap((cut) => splitOff(cluster, cut).members);
+  return [...added.map((id) => ({ cluster: group, id, region: "" })), ...founded];
+}
+
+const nameOf = ({ cluster, id }: NodeAddress): string => `${cluster}/${id}`;
 
 /**
  * Completes a deletion, or its undoing, that may have been interrupted. Returns whether the cluster is deleted. Throws

@@ -29,7 +29,7 @@ export interface Listed {
   readonly eraseAt: number | null;
   /** Whether its nodes have begun to erase it. Then the deletion can't be undone. */
   readonly isErased: boolean;
-  /** The highest node number of any group at its last deletion, removed nodes included; 0: it was never deleted. */
+  /** The highest node number of any group of its bootstrap at its last deletion, removed nodes included; 0: it was never deleted. */
   readonly nodes: number;
 }
 

@@ -3,7 +3,7 @@ import type { AppEnv, Env } from "../http/env.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "../transport/answers.ts";
-import type { Deletion } from "../transport/calls.ts";
+import type { Deletion, Offspring } from "../transport/calls.ts";
 import type { Carried, NodeAddress, Reply, Request } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
 import { type Place, placeOf } from "./regions.ts";
@@ -74,8 +74,8 @@ export interface Nodes {
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
   /** Lets a node take part. False: it was never prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** Tells a node that its cluster is deleted, or serves again. */
-  tellDeletion(address: NodeAddress, deletion: Deletion): Promise<void>;
+  /** Tells a node that its cluster is deleted, or serves again. Null: it belongs to no cluster. */
+  tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number): Promise<Response>;
   /** Local clusters only: the node loses its memory, as if it had crashed. */

@@ -4,7 +4,7 @@ import type { Node } from "../node/node.ts";
 import { NodeObject } from "../node/object/durable-object.ts";
 import type { SocketFace } from "../node/object/socket-face.ts";
 import type { FanOutOptions } from "../node/reading/fan-out.ts";
-import type { Deletion } from "../transport/calls.ts";
+import type { Deletion, Offspring } from "../transport/calls.ts";
 
 const tailOptions: FanOutOptions = {
   pageRecords: 1_000,
@@ -19,13 +19,16 @@ export class TimberlineNode extends NodeObject {
     return tailOptions;
   }
 
-  protected override async askCatalogue(cluster: string): Promise<Deletion | null> {
+  protected override async askCatalogue(
+    cluster: string,
+    offspring: Offspring | null,
+  ): Promise<Deletion | null> {
     const [{ truthOf }, { ownCalls }] = await Promise.all([
       import("../routing/deletion.ts"),
       import("../routing/isolate.ts"),
     ]);
     const { api, begin } = ownCalls(this.env as Env);
-    return truthOf(api, begin(), cluster);
+    return truthOf(api, begin(), cluster, offspring);
   }
 
   protected override async openSockets(

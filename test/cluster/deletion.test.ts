@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
 import { untilServed } from "../../src/local/requests.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { Program } from "../cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 import { send } from "./requests.ts";
@@ -12,9 +13,9 @@ const hasty = useCluster({
   vars: { ERASE_AFTER_MS: "500", ARCHIVE_AFTER_BYTES: "1000", ARCHIVE_VOLUME_BYTES: "2000" },
 });
 
-async function fill(url: string): Promise<void> {
-  expect((await send(url, "PUT", "/v1/clusters/eu")).status).toBe(201);
-  await untilServed(new URL("/v1/clusters/eu/logs/a", url), { method: "PUT" });
+async function fill(url: string, cluster = "eu", log = "a"): Promise<void> {
+  expect((await send(url, "PUT", `/v1/clusters/${cluster}`)).status).toBe(201);
+  await untilServed(new URL(`/v1/clusters/${cluster}/logs/${log}`, url), { method: "PUT" });
   for (let i = 0; i < 10; i += 1) {
     const headers = { "Content-Type": "text/plain", "Producer-Id": "p", "Producer-Epoch": "0" };
     const init = {
@@ -22,7 +23,7 @@ async function fill(url: string): Promise<void> {
       body: `${i}`.padEnd(1_000, "."),
       headers: { ...headers, "Producer-Seq": `${i}` },
     };
-    await untilServed(new URL("/v1/clusters/eu/logs/a/records", url), init);
+    await untilServed(new URL(`/v1/clusters/${cluster}/logs/${log}/records`, url), init);
   }
 }
 
@@ -60,6 +61,26 @@ test("in the end nothing is left of it: no row, no alarm, and no volume", async 
   await expect.poll(() => readdirSync(volumes)).toEqual([]);
   expect(await send(url, "PUT", "/v1/clusters/eu")).toMatchObject({ status: 410 });
   expect(await send(url, "GET", "/v1/clusters")).toMatchObject({ body: { clusters: [{ name: "main" }] } });
+});
+
+test("a cluster that has split is backed up with both groups, and erased in both", async () => {
+  const { url, directory } = hasty;
+  expect(slotOf("north")).toBeGreaterThan(0x8001);
+  await fill(url, "us", "north");
+  await untilServed(new URL("/v1/clusters/us/groups/0/splits", url), { method: "POST" });
+  const upper = () =>
+    fetch(new URL("/v1/clusters/us/backup?group=8", url)).then((answer) =>
+      answer.bytes().then(() => answer.ok),
+    );
+  await expect.poll(upper).toBe(true);
+  const program = new Program(directory, { TIMBERLINE_URL: url });
+  const file = join(directory, "us.backup");
+  expect(await program.run("backup", file, "--cluster", "us")).toMatchObject({ code: 0 });
+  const { stdout } = await program.run("restore", file, "--verify", "--json");
+  expect(JSON.parse(stdout)).toMatchObject({ groups: 2, logs: 1, records: 10 });
+  await untilServed(new URL("/v1/clusters/us?confirm=us", url), { method: "DELETE" });
+  await vi.waitFor(() => expect(clustersIn(directory)).toEqual(["main", "main", "main"]), 30_000);
+  await expect.poll(() => readdirSync(join(directory, "data/r2/ARCHIVE/blobs"))).toEqual([]);
 });
 
 /** The cluster of each database that holds anything. */

@@ -1,8 +1,10 @@
-import { beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import type { Env } from "../../src/http/env.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { Deletable } from "../../src/node/object/deletable.ts";
 import { archivePrefix } from "../../src/node/object/object-host.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
+import { toIndex } from "../../src/raft/types.ts";
 import { bootstrap } from "../../src/routing/bootstrap.ts";
 import { type Cluster, clusterOf, groupsOf } from "../../src/routing/cluster.ts";
 import { deleteCluster, truthOf, undeleteCluster } from "../../src/routing/deletion.ts";
@@ -11,6 +13,8 @@ import { askGroup, createApi, newest } from "../../src/routing/visit.ts";
 import type { Call } from "../../src/routing/world.ts";
 import type { Deletion } from "../../src/transport/calls.ts";
 import { FakeNodes } from "../api/fake-nodes.ts";
+import { Fleet } from "../node/fleet.ts";
+import { options } from "../node/leader.ts";
 
 const stub = { fetch: async () => new Response(null, { status: 204 }) };
 const DELIVERERS = { idFromName: (name: string) => name, get: () => stub };
@@ -190,11 +194,90 @@ test("a cluster with groups is refused, taken back and erased in all of them", a
   await deleteCluster(api, call(), "a");
   now = 1_000;
   const volumes = new Set(groups.map(({ name }) => `${archivePrefix(nodesOf("here"), name)}volume`));
-  for (const [at, { name }] of groups.entries()) {
+  for (const { name } of groups) {
     const deletion = nodes.deletions.get(`${name}/3`);
     const truth = await truthOf(api, call(), deletion?.cluster ?? "");
     if (deletion === undefined || truth === null) throw new Error(`${name} was not told`);
     expect((await ringing(truth, volumes, deletion)).deeds).toEqual(["all deleted"]);
-    expect(volumes.size).toBe(3 - at);
+    expect(volumes.size).toBe(0);
   }
+});
+
+describe("a cluster that splits", () => {
+  let fleet: Fleet;
+  const inFleet = (name: string) => fleet.node(name.replace("eu", "main"));
+  const nodesOf = (...groups: readonly string[]) =>
+    groups.flatMap((group) => [1, 2, 3].map((id) => `${group}/${id}`));
+  const toldOf = (eraseAt: number | null) =>
+    [...nodes.deletions].flatMap(([name, deletion]) => (deletion.eraseAt === eraseAt ? name : [])).sort();
+
+  /** Plans a split, and lets it come to its end. */
+  function split(group: string): void {
+    fleet.until(() => fleet.ask(`${group}/1`, { kind: "split" }).kind === "split");
+    fleet.until(() => fleet.node(`${group}/1`).status()?.split === undefined);
+  }
+
+  // The whole nodes of the fleet stand for those of the cluster, and answer for them.
+  beforeEach(() => {
+    fleet = new Fleet(options);
+    const tell = nodes.tellDeletion.bind(nodes);
+    nodes.tellDeletion = async (address, deletion) =>
+      (await tell(address, deletion)) ?? inFleet(`${address.cluster}/${address.id}`).offspring;
+  });
+
+  test("is deleted and taken back in all groups, and in those of cancelled and open plans", async () => {
+    fleet.passes = (_, to) => to !== "main~8/3";
+    split("main");
+    split("main");
+    split("main~8001");
+    fleet.ask("main/1", { kind: "split" });
+    const all = nodesOf("eu", "eu~4", "eu~8", "eu~8001", "eu~c").sort();
+    await isolate().delete();
+    expect(toldOf(1_000)).toEqual(all);
+    expect(nodesOf("eu~4").map((name) => nodes.touched.get(name))).toEqual(["wnam", "enam", "weur"]);
+    await isolate().undelete();
+    expect(toldOf(null)).toEqual(all);
+    expect(fleet.node("main~8001/1").offspring?.splits).toMatchObject([{ at: 0xc000 }]);
+  });
+
+  test("is deleted in a group that splits off while the deletion runs, even if a node can't be reached", async () => {
+    const tell = nodes.tellDeletion.bind(nodes);
+    nodes.tellDeletion = (address, deletion) => {
+      if (address.cluster === "eu" && address.id === 3) split("main");
+      return tell(address, deletion);
+    };
+    nodes.down.add("eu/1");
+    await expect(isolate().delete()).rejects.toMatchObject({ kind: "cluster-incomplete" });
+    expect(toldOf(1_000)).toEqual(["eu/2", "eu/3", ...nodesOf("eu~8")]);
+  });
+
+  test("is deleted at the nodes that a new group has added", async () => {
+    split("main");
+    const change = { add: [{ id: 4, region: "apac" }], remove: [], expectedIndex: toIndex(0) };
+    expect(fleet.ask("main~8/1", { kind: "members", change })).toMatchObject({ kind: "members" });
+    await isolate().delete();
+    expect(toldOf(1_000)).toEqual([...nodesOf("eu", "eu~8"), "eu~8/4"]);
+  });
+
+  test("lets no node erase itself before the groups that it has split off are told", async () => {
+    split("main");
+    nodes.down.add("eu~8/2");
+    await expect(isolate().delete()).rejects.toMatchObject({ kind: "cluster-incomplete" });
+    now = 1_000;
+    const { api, call } = isolate();
+    const truth = () => truthOf(api, call(), "eu", inFleet("eu/1").offspring);
+    await expect(truth()).rejects.toThrow("down");
+    nodes.down.clear();
+    expect(await truth()).toMatchObject({ isErased: true });
+    expect(nodes.deletions.get("eu~8/2")).toMatchObject({ cluster: "eu~8", isErased: true });
+  });
+
+  test("leaves no node at work that a late call has founded after the erasure", () => {
+    const members = [1, 2, 3].map((id) => ({ id, region: "weur" }));
+    const plan = { index: toIndex(3), recoveryTerm: 0, members };
+    const identity = { ...bootstrapIdentity("gone~8", 1, ["weur"]), origin: { group: "gone", ...plan } };
+    const answer = fleet.ask("gone~8/1", { kind: "found", identity, isSplit: false, ...plan });
+    expect(answer).toMatchObject({ state: "given-up" });
+    fleet.until(() => fleet.host("gone~8/1").alarmAt === null);
+  });
 });

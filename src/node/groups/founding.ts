@@ -38,6 +38,8 @@ export class Founding {
   #sources: Origin["members"];
   /** How many pulls have brought nothing. After each, the next source is asked. */
   #misses = 0;
+  /** How many sources in a row have said that they belong to no cluster. */
+  #strangers = 0;
   #isPulling = false;
   /** The node has all rows that it needs up to this index. */
   upTo: Index;
@@ -131,6 +133,10 @@ export class Founding {
   #take(answer: Answer | null): boolean {
     if (this.state !== "pulling") return false;
     const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
+    this.#strangers =
+      answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#strangers + 1 : 0;
+    // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.
+    if (this.upTo === 0 && this.#strangers >= this.#sources.length) this.#giveUp();
     // After a forced recovery, the old group's log may no longer continue the rows that are here.
     const age = (page?.recoveryTerm ?? Number.NEGATIVE_INFINITY) - this.#origin.recoveryTerm;
     if (age > 0 || (age === 0 && page?.isOver)) this.#giveUp();

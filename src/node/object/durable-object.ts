@@ -7,7 +7,14 @@ import type { Storage } from "../../storage/contract.ts";
 import { Ballast, type Database, isFullError } from "../../storage/database.ts";
 import { SqliteStorage } from "../../storage/sqlite.ts";
 import { accountLimitIn } from "../../transport/account-limit.ts";
-import { bodyInHeaders, type Deletion, inHeaders, pathOf, paths } from "../../transport/calls.ts";
+import {
+  bodyInHeaders,
+  type Deletion,
+  inHeaders,
+  type Offspring,
+  pathOf,
+  paths,
+} from "../../transport/calls.ts";
 import { decodeMessages, encodeMessages } from "../../transport/message-codec.ts";
 import type { Answer } from "../../transport/protocol.ts";
 import { decodeCall, encodeReply } from "../../transport/request-codec.ts";
@@ -72,7 +79,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       storage: ctx.storage,
       bucket: env.ARCHIVE ?? null,
       archivePrefix: (cluster) => archivePrefix(env.NODES, cluster),
-      askCatalogue: (cluster) => this.askCatalogue(cluster),
+      askCatalogue: (cluster) => this.askCatalogue(cluster, this.#node.offspring),
     });
     const options = optionsFrom(env);
     const host = new ObjectHost({
@@ -104,8 +111,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     guard: (run: () => void) => void,
   ): Promise<SocketFace>;
 
-  /** Whether a cluster is deleted; null if it is not known at all. Throws if there is no answer. */
-  protected abstract askCatalogue(cluster: string): Promise<Deletion | null>;
+  /** Whether a cluster is deleted; null if it is not known at all. Tells `offspring` of an erasure. Throws if there is no answer. */
+  protected abstract askCatalogue(cluster: string, offspring: Offspring | null): Promise<Deletion | null>;
 
   /** Where this node keeps its state. */
   protected openStorage(): Storage {
@@ -266,10 +273,10 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return Response.json(this.#run(() => this.#node.prepare(sent)));
   }
 
-  /** Learns of a deletion. If the object restarts, the caller asks again. */
+  /** Learns of a deletion. If the object restarts, the caller asks again. So a deleted node answers when it can plan no more splits. */
   async #learn(deletion: Deletion): Promise<Response> {
     await this.#restartAfter(this.#deletable.learn(deletion));
-    return new Response(null);
+    return Response.json(this.#node.offspring);
   }
 
   /** Restarts the object if its cluster was deleted or undeleted, so that none of its work continues. */
