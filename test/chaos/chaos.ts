@@ -29,6 +29,7 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --minutes M    Seeds from the first one on, until so much time is over
   --batches N    What the writers of a seed append, together (default ${BATCHES})
   --groups N     On N Raft groups (default 1), which all run the sources. Not with --recovery or --mutants
+  --splits       Groups split, by hand and by load, each time beside a fault or a backup. Not with --mutants
   --auth         With tokens: the cluster refuses requests without one
   --archive      With an archive for old records
   --recovery     As --archive, and in each seed one node gives up the others, which keep running and come back
@@ -48,6 +49,7 @@ await runProgram(USAGE, async () => {
       minutes: { type: "string" },
       batches: { type: "string", default: String(BATCHES) },
       groups: { type: "string", default: "1" },
+      splits: { type: "boolean", default: false },
       first: { type: "boolean", default: false },
       judge: { type: "string" },
       auth: { type: "boolean", default: false },
@@ -67,6 +69,7 @@ await runProgram(USAGE, async () => {
   const groups = groupsOption(values.groups);
   if (groups > 1 && (values.recovery || values.mutants))
     throw new UsageError("--recovery and --mutants work only with one group");
+  if (values.splits && values.mutants) throw new UsageError("--mutants works only without --splits");
   if (values.mutants) {
     if (!(await findMutants(seedsOf(values), batches, values.only))) process.exitCode = 1;
     return;
@@ -78,6 +81,7 @@ await runProgram(USAGE, async () => {
     recovers: values.recovery,
     isClosed: values.auth,
     groups,
+    splits: values.splits,
   })) {
     recoveriesMs.push(...run.recoveriesMs);
     const finding = reportOf(run);

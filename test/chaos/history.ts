@@ -6,6 +6,9 @@ export type Attempt =
   | { readonly kind: "refused"; readonly why: string }
   | { readonly kind: "unknown"; readonly why: string };
 
+/** Why a session refuses a batch whose log a split has moved. No other writer may ever hear of a move. */
+export const LEFT_SESSION = "moved out of the session's group";
+
 /** Whether a writer knows from this that its batch is in the log. */
 export const isStored = (
   attempt: Attempt,

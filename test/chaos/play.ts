@@ -16,9 +16,9 @@ import { placesOf, setVersion } from "./world/versions.ts";
 
 /**
  * Lets the clients of a scene work through its faults, ends the faults, and waits until all come to the end. Returns
- * the final logs.
+ * the final logs. `work` runs the writers and the faults.
  */
-export async function play(scene: Scene): Promise<FinalLogs> {
+export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> {
   const { plan, cluster } = scene;
   const places = await placesOf(cluster.url);
   await Promise.all(plan.versions.map((version, at) => setVersion(cluster.url, places[at] ?? 0, version)));
@@ -43,7 +43,7 @@ export async function play(scene: Scene): Promise<FinalLogs> {
 }
 
 /** Runs until the writers are done and all faults have struck. */
-async function work(scene: Scene): Promise<void> {
+async function workByPlan(scene: Scene): Promise<void> {
   let isOver = false;
   const working = [...scene.plan.writers.map((plan) => write(scene, plan)), runFaults(scene)];
   const all = Promise.all(working).finally(() => {
@@ -55,7 +55,8 @@ async function work(scene: Scene): Promise<void> {
   await all;
 }
 
-function write(scene: Scene, plan: WriterPlan): Promise<void> {
+/** Runs a writer until all its batches are answered. */
+export function write(scene: Scene, plan: WriterPlan): Promise<void> {
   const writer = plan.form === "session" ? new SessionWriter(scene, plan) : new HttpWriter(scene, plan);
   return writer.run();
 }

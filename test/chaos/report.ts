@@ -12,7 +12,7 @@ export const BATCHES = 200;
 
 /** The findings of a seed, how to run it again, and where its trace is kept; null: there are none. */
 export function reportOf(run: Run): string | null {
-  const { seed, batches, archives, recovers, isClosed, groups, findings } = run;
+  const { seed, batches, archives, recovers, isClosed, groups, splits, findings } = run;
   if (findings.length === 0) return null;
   const options = [
     batches === BATCHES ? "" : ` --batches ${batches}`,
@@ -20,6 +20,7 @@ export function reportOf(run: Run): string | null {
     recovers ? " --recovery" : "",
     isClosed ? " --auth" : "",
     groups > 1 ? ` --groups ${groups}` : "",
+    splits ? " --splits" : "",
   ];
   const more = findings.length > shownMax ? [`and ${findings.length - shownMax} more`] : [];
   const lines = [
@@ -38,7 +39,7 @@ function keepHistory({ seed, history }: Run): readonly string[] {
 }
 
 /** Writes a file, and returns its path from here. */
-function keep(name: string, text: string): string {
+export function keep(name: string, text: string): string {
   mkdirSync(directory, { recursive: true });
   const file = join(directory, name);
   writeFileSync(file, text);

@@ -9,9 +9,10 @@ import { play } from "./play.ts";
 import { unrepaired } from "./world/bits.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
 import { drawPlan, withArchive, withGroups, withRecovery } from "./world/draw-plan.ts";
-import { groupIds, groupQuery } from "./world/groups.ts";
+import { withSplits } from "./world/draw-splits.ts";
+import { groupQuery, groupsNow } from "./world/groups.ts";
 import { deleteLogs } from "./world/logs.ts";
-import { readReplicas } from "./world/replicas.ts";
+import { readPullers, readReplicas } from "./world/replicas.ts";
 import { PATIENCE_MS, Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
 
@@ -25,8 +26,10 @@ export interface Run {
   readonly recovers: boolean;
   /** Whether the cluster refused requests without a token. */
   readonly isClosed: boolean;
-  /** How many Raft groups the cluster had. */
+  /** How many Raft groups the cluster began with. */
   readonly groups: number;
+  /** Whether they split. */
+  readonly splits: boolean;
   /** The findings; empty: nothing was wrong. */
   readonly findings: readonly string[];
   /** Null: the seed did not come to its end. */
@@ -48,7 +51,8 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
   const drawn = drawPlan(seed, batches);
   const plan = cluster.recovers ? withRecovery(drawn, batches) : drawn;
   const whole = cluster.archives ? withArchive(plan) : plan;
-  const scene = new Scene(cluster.groups > 1 ? withGroups(whole, cluster.groups) : whole, cluster);
+  const spread = cluster.groups > 1 ? withGroups(whole, cluster.groups) : whole;
+  const scene = new Scene(cluster.splits ? withSplits(spread, batches, cluster) : spread, cluster);
   const { history, findings } = await outcomeInTime(scene);
   for (const finding of findings) scene.say(() => `FINDING ${finding}`);
   const recoveriesMs = recoveries(scene.struckMs, scene.reads);
@@ -59,6 +63,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
     recovers: cluster.recovers,
     isClosed: cluster.isClosed,
     groups: cluster.groups,
+    splits: cluster.splits,
     findings,
     history,
     lines: scene.trace.lines ?? [],
@@ -82,24 +87,46 @@ async function outcomeInTime(scene: Scene): Promise<Outcome> {
   }
 }
 
-async function outcomeOf(scene: Scene): Promise<Outcome> {
+/** Plays a scene, and judges its clients and its replicas. `work` is that of `play`. */
+export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<void>): Promise<Outcome> {
   let history: History | null = null;
   const findings: string[] = [];
   try {
     await scene.cluster.platform.beginDay();
-    history = scene.historyWith(await play(scene));
+    history = scene.historyWith(await play(scene, work));
     scene.marks.count(`deepest call ${(await scene.cluster.platform.usage()).depth}`);
     findings.push(...judge(history));
-    for (const group of groupIds(scene.cluster.groups)) {
-      const where = scene.cluster.groups > 1 ? `group ${group}: ` : "";
-      findings.push(...(await findingsAtRest(scene, group)).map((finding) => where + finding));
-    }
-    await deleteLogs(scene);
+    findings.push(...(await findingsInGroups(scene)));
+    if (scene.cluster.splits) findings.push(...(await pullersLeft(scene.cluster)));
+    else await deleteLogs(scene);
   } catch (error) {
     await scene.end().catch(() => undefined);
     findings.push(`the run broke: ${describeError(error)}`);
   }
   return { history, findings };
+}
+
+/** Judges each group at rest. A split that was still under way adds a group before its old group falls asleep. */
+async function findingsInGroups(scene: Scene): Promise<readonly string[]> {
+  const findings = new Map<string, readonly string[]>();
+  for (;;) {
+    const groups = await groupsNow(scene.cluster.url);
+    const next = groups.find(({ id }) => !findings.has(id));
+    if (next === undefined) break;
+    const where = groups.length > 1 ? `group ${next.id}: ` : "";
+    findings.set(
+      next.id,
+      (await findingsAtRest(scene, next.id)).map((finding) => where + finding),
+    );
+  }
+  if (scene.cluster.splits) scene.marks.count(`ended with ${findings.size} groups`);
+  return [...findings.values()].flat();
+}
+
+/** In the end, each node of a new group is born or has given up. Any other would keep its alarm, and be billed, for ever. */
+async function pullersLeft({ directory }: ChaosCluster): Promise<readonly string[]> {
+  await until(() => readPullers(directory).length === 0, PATIENCE_MS, 500);
+  return readPullers(directory).map((node) => `the node ${node} still pulls`);
 }
 
 /** Once nothing is left to do, a group falls asleep, and all its nodes have the same rows. */

@@ -1,11 +1,22 @@
 import { type Run, runSeed } from "./run-seed.ts";
 import { ChaosCluster } from "./world/chaos-cluster.ts";
 
-/** Runs seeds one after the other on one cluster, which stops after the last one. */
+type Options = NonNullable<ConstructorParameters<typeof ChaosCluster>[0]>;
+
+/** Runs seeds one after the other on one cluster. With splits each seed gets a new cluster, because groups never join again. */
 export async function* runSeeds(
   seeds: Iterable<number>,
   batches: number,
-  options: ConstructorParameters<typeof ChaosCluster>[0] = {},
+  options: Options = {},
+): AsyncGenerator<Run> {
+  if (options.splits) for (const seed of seeds) yield* runOnCluster([seed], batches, options);
+  else yield* runOnCluster(seeds, batches, options);
+}
+
+async function* runOnCluster(
+  seeds: Iterable<number>,
+  batches: number,
+  options: Options,
 ): AsyncGenerator<Run> {
   const cluster = new ChaosCluster(options);
   try {

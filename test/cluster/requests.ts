@@ -31,6 +31,7 @@ interface Status {
     readonly last_index: number;
     readonly append_share?: number;
   }[];
+  readonly groups?: readonly { readonly id: string }[];
 }
 
 interface Page {

@@ -26,12 +26,14 @@ export class HttpWriter {
     this.#face = plan.form === "stream" ? streamsFace : nativeFace;
   }
 
-  async run(): Promise<void> {
+  /** With `isDone`, it only makes load until that is true: it waits for no fault, and its batches bring no fault nearer. */
+  async run(isDone?: () => boolean): Promise<void> {
     const line = await this.#scene.lineOf(this.#plan.name);
     let seq = 0;
     for (const append of drawBatches(this.#scene, this.#plan, this.#random)) {
-      if (this.#scene.over.aborted) return;
-      await this.#scene.pause(this.#random.between(0, this.#plan.thinkMsMax));
+      if (this.#scene.over.aborted || isDone?.()) return;
+      const thinkMs = this.#random.between(0, this.#plan.thinkMsMax);
+      await (isDone ? setTimeout(thinkMs) : this.#scene.pause(thinkMs));
       const doom = append.isDoomed ? this.#face.doom(this.#plan.name, BEYOND) : { query: "", headers: {} };
       const producer = append.isNumbered ? producerHeaders(this.#plan.name, seq++) : {};
       const request = {
@@ -39,7 +41,7 @@ export class HttpWriter {
         headers: { ...producer, ...doom.headers },
       };
       await this.#append(append, request);
-      this.#scene.settled += 1;
+      if (!isDone) this.#scene.settled += 1;
     }
   }
 

@@ -33,7 +33,7 @@ export class Keeper {
     this.#url = (await this.#scene.lineOf("keeper")).url;
     await this.#ask("PUT", this.#name, [200, 201]);
     while (!this.#scene.over.aborted) {
-      await setTimeout(this.#random.between(0, pauseMsMax));
+      await setTimeout(this.#random.between(0, this.#scene.plan.keeperThinkMsMax ?? pauseMsMax));
       await this.#random.pick(this.#steps)();
     }
   }

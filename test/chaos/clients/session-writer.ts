@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Random } from "../../simulation/world/random.ts";
 import type { Said } from "../../sockets/conversation.ts";
-import { type Append, isStored } from "../history.ts";
+import { type Append, isStored, LEFT_SESSION } from "../history.ts";
 import type { WriterPlan } from "../world/plan.ts";
 import type { Scene } from "../world/scene.ts";
 import { BEYOND, drawBatches } from "./batches.ts";
@@ -101,19 +101,21 @@ export class SessionWriter {
     return { kind: "append", id: seq ?? 0, log: log.name, records, ...producer, ...condition };
   }
 
-  /** Answers come in the order of requests. False: a producer must start again with the first open batch. */
+  /** Answers come in the order of requests. False: a producer must start again with the first open batch, or the log has moved. */
   #answered(said: Said, underWay: Numbered[]): boolean {
     const sent = underWay.shift();
     if (sent === undefined) throw new Error("an answer to nothing");
-    const attempt =
+    const answer =
       said.kind === "appended"
         ? ({ kind: "acknowledged", start: said.start } as const)
         : attemptOf(said.problem);
+    const hasMoved = this.#scene.cluster.splits && answer.kind === "refused" && answer.why === "moved";
+    const attempt = hasMoved ? ({ kind: "refused", why: LEFT_SESSION } as const) : answer;
     this.#scene.answered(sent.append, attempt);
     const isRepeated = !isStored(attempt) && sent.seq !== null;
     if (isRepeated) this.#again.unshift(sent);
     else this.#scene.settled += 1;
-    return !isRepeated;
+    return !isRepeated && !hasMoved;
   }
 
   /** Gives up batches that must not be sent twice: all without a number, and in a new epoch those of the last one. */

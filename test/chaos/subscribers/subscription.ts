@@ -30,7 +30,7 @@ export class Subscription {
   constructor(scene: Scene, plan: SubscriptionPlan) {
     this.#scene = scene;
     this.plan = plan;
-    const streams = scene.plan.logs.map(({ name }) => name);
+    const streams = (plan.logs ?? scene.plan.logs).map(({ name }) => name);
     this.history = { id: plan.id, events: [], streams, announced: null };
     scene.subscriptions.push(this.history);
   }

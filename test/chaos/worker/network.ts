@@ -4,6 +4,9 @@ export const WORKER = 0;
 /** The place of a second Worker, which has its own memory of leaders and members. */
 export const FAR_WORKER = -1;
 
+/** The place of all nodes outside the group whose links are cut. */
+export const OTHER_GROUPS = -2;
+
 /** A request with this header goes to the second Worker. */
 export const FAR_HEADER = "Chaos-Far";
 

@@ -1,12 +1,12 @@
-import { groupIdOf, groupNameAt, SLOTS } from "../../../src/log/slot.ts";
+import { firstSlotOf, groupNameAt } from "../../../src/log/slot.ts";
 import { pathOf, paths } from "../../../src/transport/calls.ts";
-import type { Network, Troubles, Way } from "./network.ts";
+import { type Network, OTHER_GROUPS, type Troubles } from "./network.ts";
 
-/** The numbers that nodes of `main` may have: each replacement takes one. */
-const members = Array.from({ length: 1_000 }, (_, at) => at + 1);
-
-/** The names that groups of `main` may have. */
-const groups = Array.from({ length: 16 }, (_, at) => groupNameAt("main", (at * SLOTS) / 16));
+/** One end of a call. The group of a Worker is null. */
+interface End {
+  readonly place: number;
+  readonly group: string | null;
+}
 
 const calm: Network = { cuts: [], trouble: 0 };
 /** A late call or answer waits up to this long, ms: longer than an election timeout of these clusters. */
@@ -27,18 +27,20 @@ export function setNetwork(next: Network): Troubles {
 }
 
 /** The nodes, as one of them or the Worker reaches them. */
-export function reachedFrom(from: number, nodes: DurableObjectNamespace): DurableObjectNamespace {
+export function reachedFrom(
+  place: number,
+  nodes: DurableObjectNamespace,
+  group: string | null = null,
+): DurableObjectNamespace {
   const get: DurableObjectNamespace["get"] = (id, options) => {
     const stub = nodes.get(id, options);
-    const there = { from, to: nodeOf(id) };
-    const back = { from: there.to, to: from };
-    const group = groupIdOf(id.name?.split("/")[0] ?? "");
+    const [here, there] = [{ place, group }, nodeNamed(id.name)];
     const fetch = async (url: string, init: RequestInit = {}): Promise<Response> => {
-      await pass(group, there, init.signal);
+      await pass(here, there, init.signal);
       // Only messages of Raft may arrive twice: a call that appends would append twice.
       if (pathOf({ url } as Request) === paths.messages && strikes("doubled")) void again(stub, url, init);
       const response = await stub.fetch(url, init);
-      await pass(group, back, init.signal);
+      await pass(there, here, init.signal);
       return response;
     };
     return { fetch } as unknown as DurableObjectStub;
@@ -61,24 +63,36 @@ export function reachedBucket(bucket: R2Bucket): R2Bucket {
   });
 }
 
-const nodeOf = ({ name }: DurableObjectId): number => Number(name?.split("/").at(-1));
+/** The node whose object has this name, such as `main~8/2`. */
+function nodeNamed(name = ""): End {
+  const [group = "", node] = name.split("/");
+  return { place: Number(node), group };
+}
 
-/** A node's object, as it reaches the others. An object that an alarm wakes does not know its name. */
+/** A node's object, as it reaches the others. An object that an alarm wakes does not know its name, but has stored its identity. */
 export function reachedFromObject(
-  id: DurableObjectId,
+  { id, storage }: DurableObjectState,
   nodes: DurableObjectNamespace,
 ): DurableObjectNamespace {
-  const self = members.find((node) =>
-    groups.some((group) => nodes.idFromName(`${group}/${node}`).equals(id)),
-  );
-  if (self === undefined) throw new Error("a node outside the cluster main");
-  return reachedFrom(self, nodes);
+  const stored = () =>
+    storage.sql
+      .exec<{ name: string }>(
+        "SELECT (identity ->> 'cluster') || '/' || (identity ->> 'id') AS name FROM node",
+      )
+      .one().name;
+  const { place, group } = nodeNamed(id.name ?? stored());
+  return reachedFrom(place, nodes, group);
+}
+
+/** The place of an end, as the cuts name it. */
+function placeOf({ place, group }: End): number {
+  const isOutside = group !== null && group !== groupNameAt("main", firstSlotOf(`~${network.group ?? "0"}`));
+  return isOutside ? OTHER_GROUPS : place;
 }
 
 /** Lets a call or an answer pass, perhaps late. Throws if it is lost, but only once its sender would notice. */
-async function pass(group: string, { from, to }: Way, signal: AbortSignal | null | undefined): Promise<void> {
-  const isCut =
-    group === (network.group ?? "0") && network.cuts.some((cut) => cut.from === from && cut.to === to);
+async function pass(from: End, to: End, signal: AbortSignal | null | undefined): Promise<void> {
+  const isCut = network.cuts.some((cut) => cut.from === placeOf(from) && cut.to === placeOf(to));
   if (isCut || strikes("lost", 0.1)) {
     if (isCut) troubles.lost += 1;
     await sleep(lostMs, signal);

@@ -1,4 +1,5 @@
 import type { Env } from "../../../src/http/env.ts";
+import { firstSlotOf, groupNameAt } from "../../../src/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { createApi } from "../../../src/routing/visit.ts";
@@ -13,7 +14,7 @@ export class TimberlineNode extends EitherVersion<NodeEnv> {
   protected override start(program: (typeof programs)[Version]) {
     const { ctx, env } = this;
     const archive = env.ARCHIVE === undefined ? {} : { ARCHIVE: reachedBucket(env.ARCHIVE) };
-    const NODES = reachedFromObject(ctx.id, env.NODES);
+    const NODES = reachedFromObject(ctx, env.NODES);
     return new program.TimberlineNode(ctx, { ...env, ...archive, NODES });
   }
 }
@@ -31,15 +32,17 @@ let version: Version = "present";
 
 const farWorker = createWholeApp(createApi(isolate));
 
-/** The object at a place: a node of `main`, or that which delivers for it. */
-function objectAt(place: number, { NODES, DELIVERERS }: Env): DurableObjectStub {
-  if (place !== WORKER) return NODES.get(NODES.idFromName(`main/${place}`));
+/** The object at a place: a node of a group of `main`, or the deliverer. */
+function objectAt(place: number, groupId: string, { NODES, DELIVERERS }: Env): DurableObjectStub {
+  const group = groupNameAt("main", firstSlotOf(`~${groupId}`));
+  if (place !== WORKER) return NODES.get(NODES.idFromName(`${group}/${place}`));
   return DELIVERERS.get(DELIVERERS.idFromName("main"));
 }
 
 /**
  * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. `PUT /chaos/version?place=N` gives node
  * N another version, and `POST /chaos/abort?place=N` crashes it; place 0 is the Worker, with the object that delivers.
+ * Both take `group`, and also reach a node that is not born yet.
  */
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
@@ -57,7 +60,7 @@ export default {
     const body = await request.text();
     if (place === WORKER && pathname === versionPath) version = body as Version;
     // The object dies before it can answer.
-    await objectAt(place, env)
+    await objectAt(place, searchParams.get("group") ?? "0", env)
       .fetch(request.url, { method: "POST", body })
       .catch(() => undefined);
     return new Response(null, { status: 204 });

@@ -1,3 +1,4 @@
+import { GROUPS_LOG } from "../../../src/log/limits.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { intactEntry } from "../../../src/storage/sqlite-entries.ts";
 import type { Random } from "../../simulation/world/random.ts";
@@ -8,15 +9,18 @@ import { useDatabases } from "./databases.ts";
 const rowsMax = 20;
 
 /**
- * Flips a bit in the data of some rows of a node, while no process uses its database. Configurations are left as they are: a node
- * that can't read its own does not start, and must be replaced.
+ * Flips a bit in the data of some rows of a node, while no process uses its database. Configurations and the steps of splits are
+ * left as they are: a node that can't read its own does not start, and must be replaced.
  */
 export function flipBits(directory: string, group: string, victim: number, random: Random): void {
   useDatabases(directory, group, { readOnly: false }, (database, node) => {
     if (node !== victim) return;
+    const isStep = "coalesce(log, idx) IN (SELECT idx FROM entries WHERE name = ?)";
     const rows = database
-      .prepare("SELECT idx, data FROM entries WHERE kind <> 'configuration' AND length(data) > 0")
-      .all() as unknown as readonly { readonly idx: number; readonly data: Uint8Array }[];
+      .prepare(
+        `SELECT idx, data FROM entries WHERE kind <> 'configuration' AND NOT ${isStep} AND length(data) > 0`,
+      )
+      .all(GROUPS_LOG) as unknown as readonly { readonly idx: number; readonly data: Uint8Array }[];
     const update = database.prepare("UPDATE entries SET data = ? WHERE idx = ?");
     for (let i = 0; i < Math.min(rowsMax, rows.length); i += 1) {
       const { idx, data } = random.pick(rows);

@@ -17,6 +17,11 @@ const vars = {
 /** Old records leave the nodes soon, in small objects. */
 const archiveVars = { ARCHIVE_AFTER_BYTES: "20000", ARCHIVE_VOLUME_BYTES: "50000" };
 
+/** A group of a cluster with `splits` splits by itself after this long under load, ms. */
+export const SPLIT_AFTER_MS = 2_400;
+
+const splitVars = { SPLIT_AFTER_MS: String(SPLIT_AFTER_MS), SPLIT_WRITES_PER_SECOND: "18" };
+
 /** The cluster on which seeds run, one after the other. The running seed receives its log lines. */
 export class ChaosCluster extends LocalCluster {
   /** Whether it has an archive. */
@@ -25,26 +30,37 @@ export class ChaosCluster extends LocalCluster {
   readonly recovers: boolean;
   /** Whether it refuses requests without a token. */
   readonly isClosed: boolean;
-  /** How many Raft groups it has. */
+  /** How many Raft groups it begins with. */
   readonly groups: number;
+  /** Whether its groups split. Then it serves only one seed. */
+  readonly splits: boolean;
   #onLog: (message: string) => void = () => undefined;
 
-  /** `entryPoint`: another Worker than the production one, with the same interface. */
+  /** `entryPoint`: another Worker than the production one, with the same interface. `ownVars` win over all others. */
   constructor({
     entryPoint = eitherVersion(),
     archives = false,
     recovers = false,
     isClosed = false,
     groups = 1,
+    splits = false,
+    ownVars = {},
   } = {}) {
     const closedVars = isClosed ? { JWT_SECRET: SECRET } : {};
-    const all = { ...vars, ...(archives && archiveVars), ...closedVars, GROUPS: String(groups) };
+    const all = {
+      ...vars,
+      ...(archives && archiveVars),
+      ...(splits && splitVars),
+      ...closedVars,
+      GROUPS: String(groups),
+    };
     if (isClosed) useTokens();
-    super({ entryPoint, vars: all, onLog: ({ message }) => this.#onLog(message) });
+    super({ entryPoint, vars: { ...all, ...ownVars }, onLog: ({ message }) => this.#onLog(message) });
     this.archives = archives;
     this.recovers = recovers;
     this.isClosed = isClosed;
     this.groups = groups;
+    this.splits = splits;
   }
 
   set onLog(hear: (message: string) => void) {

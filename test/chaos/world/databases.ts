@@ -1,27 +1,29 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync, type DatabaseSyncOptions } from "node:sqlite";
-import { groupIdOf } from "../../../src/log/slot.ts";
 import type { Identity } from "../../../src/raft/configuration.ts";
+import { groupName } from "./groups.ts";
 
 /** How long to wait for a database that a starting node has locked, ms. */
 const lockedMs = 10_000;
 
-/** Runs `use` on the database of each node that this group ever had, and closes it. */
+/** Runs `use` on the database of each node that this group ever had, and closes it. Null: of all groups. */
 export function useDatabases<T>(
   directory: string,
-  group: string,
+  group: string | null,
   options: DatabaseSyncOptions,
-  use: (database: DatabaseSync, node: number) => T,
+  use: (database: DatabaseSync, node: number, group: string) => T,
 ): readonly T[] {
   const files = globSync(join(directory, "data/do/timberline-TimberlineNode/*.sqlite"));
   const ofNodes = files.filter((file) => !file.endsWith("metadata.sqlite"));
   return ofNodes.flatMap((file) => {
     const database = new DatabaseSync(file, { timeout: lockedMs, ...options });
     try {
-      const node = database.prepare("SELECT identity FROM node").get() as { readonly identity: string };
-      const { id, cluster } = JSON.parse(node.identity) as Identity;
-      return groupIdOf(cluster) === group ? [use(database, id)] : [];
+      const node = database.prepare("SELECT identity FROM node").get();
+      // A split may be cancelled before a node of the new group has its identity.
+      if (node === undefined) return [];
+      const { id, cluster } = JSON.parse(String(node.identity)) as Identity;
+      return group === null || cluster === groupName(group) ? [use(database, id, cluster)] : [];
     } finally {
       database.close();
     }

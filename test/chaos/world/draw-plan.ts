@@ -19,7 +19,7 @@ import type {
 const nodes = 3;
 const kinds: readonly LogKind[] = ["text", "json", "plain"];
 const writerForms: readonly WriterForm[] = ["session", "session", "http", "stream"];
-const followerForms: readonly FollowerForm[] = [
+export const followerForms: readonly FollowerForm[] = [
   "socket",
   "session",
   "events",

@@ -2,14 +2,16 @@ import { setTimeout } from "node:timers/promises";
 import { currentLeader } from "../../../src/local/requests.ts";
 import type { Conditions } from "../../../src/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
-import { bothWays, type Network, type Troubles, WORKER } from "../worker/network.ts";
+import { bothWays, type Network, OTHER_GROUPS, type Troubles, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";
+import { backUp } from "./backup.ts";
 import { flipBits } from "./bits.ts";
 import { fillStorage } from "./fill-storage.ts";
-import { groupName, groupQuery } from "./groups.ts";
+import { groupName, groupQuery, groupWith } from "./groups.ts";
 import { loseMajority } from "./lost-majority.ts";
 import type { FaultPlan } from "./plan.ts";
 import { PATIENCE_MS, type Scene } from "./scene.ts";
+import { besideSplit } from "./splits.ts";
 import { until } from "./until.ts";
 import { deploy } from "./versions.ts";
 
@@ -24,18 +26,37 @@ const asleepMs = 3_000;
 
 /** Lets each fault strike once its number of batches is answered. */
 export async function runFaults(scene: Scene): Promise<void> {
-  for (const fault of scene.plan.faults) {
+  const { faults } = scene.plan;
+  const holdFrom = (nth: number): void => {
+    scene.heldAt = faults.slice(nth).find(({ split }) => split)?.at ?? Number.POSITIVE_INFINITY;
+  };
+  holdFrom(0);
+  for (const [nth, fault] of faults.entries()) {
     if (!(await until(() => scene.settled >= fault.at || scene.over.aborted, PATIENCE_MS))) return;
     if (scene.over.aborted) return;
-    scene.say(() => `*** ${fault.kind} (${fault.place}) after ${scene.settled} batches`);
-    scene.marks.count(fault.kind);
-    if (fault.group !== undefined) scene.marks.count(`fault in group ${fault.group}`);
-    scene.struckMs.push(scene.now());
-    await strike(scene, fault);
+    const group = fault.slot === undefined ? null : await groupWith(scene.cluster.url, fault.slot);
+    const release = (): void => holdFrom(nth + 1);
+    const act = (into?: string) => strike(scene, { ...fault, ...(group && { group: group.id }) }, into);
+    await (group && fault.split ? besideSplit(scene, group, fault.split, release, act) : act());
   }
 }
 
-async function strike(scene: Scene, { kind, place, group = "0" }: FaultPlan): Promise<void> {
+/** Lets a fault strike now. `into` is the id of the group that is being split off, if that is known. */
+export function strike(scene: Scene, fault: Omit<FaultPlan, "at">, into?: string): Promise<void> {
+  scene.say(
+    () => `*** ${fault.kind} (${fault.place}) in group ${fault.group ?? 0} after ${scene.settled} batches`,
+  );
+  scene.marks.count(fault.kind);
+  if (fault.group !== undefined) scene.marks.count(`fault in group ${fault.group}`);
+  scene.struckMs.push(scene.now());
+  return cause(scene, fault, into);
+}
+
+async function cause(
+  scene: Scene,
+  { kind, place, group = "0" }: Omit<FaultPlan, "at">,
+  into?: string,
+): Promise<void> {
   const { members } = await statusIn(scene, group);
   const leader = async () => (await currentLeader(scene.cluster.url, {}, groupQuery(group))).leader;
   const cut = (cuts: Network["cuts"]) => disturb(scene, { group, cuts, trouble: 0 });
@@ -77,7 +98,7 @@ async function strike(scene: Scene, { kind, place, group = "0" }: FaultPlan): Pr
     case "fill the storage":
       return fillStorage(scene);
     case "cut off a node":
-      return cut([WORKER, ...others].flatMap((other) => bothWays(node, other)));
+      return cut([WORKER, OTHER_GROUPS, ...others].flatMap((other) => bothWays(node, other)));
     case "cut off from peers":
       return cut(others.flatMap((other) => bothWays(node, other)));
     case "cut one way":
@@ -95,16 +116,31 @@ async function strike(scene: Scene, { kind, place, group = "0" }: FaultPlan): Pr
     case "lose the archive":
       return disturb(scene, { cuts: [], trouble: 0, losesArchive: true });
     case "lose the majority":
-      return loseMajority(scene);
+      return loseMajority(scene, group);
     case "upgrade a node":
-      return deploy(scene.cluster.url, "present", [node]);
+      return deploy(scene.cluster.url, "present", [node], group);
     case "downgrade a node":
-      return deploy(scene.cluster.url, "last", [node]);
+      return deploy(scene.cluster.url, "last", [node], group);
     case "upgrade all":
-      return deploy(scene.cluster.url, "present", [...others, WORKER, node]);
+      return deploy(scene.cluster.url, "present", [...others, WORKER, node], group);
     case "roll back all":
-      return deploy(scene.cluster.url, "last", [...others, WORKER, node]);
+      return deploy(scene.cluster.url, "last", [...others, WORKER, node], group);
+    case "crash new nodes":
+      return into === undefined ? undefined : crashNew(scene, into, place);
+    case "cut the groups apart":
+      return cut(nodes.flatMap((one) => bothWays(one, OTHER_GROUPS)));
+    case "cancel the split":
+      if (into !== undefined) await ask(scene, "DELETE", `/v1/clusters/main/groups/${group}/splits/${into}`);
+      return;
+    case "back up":
+      return backUp(scene);
   }
+}
+
+/** Crashes one, two or all nodes of a new group. The API may not know that group yet. */
+async function crashNew(scene: Scene, group: string, place: number): Promise<void> {
+  const nodes = [1, 2, 3].slice(place);
+  await Promise.all(nodes.map((node) => ask(scene, "POST", `/chaos/abort?place=${node}&group=${group}`)));
 }
 
 const statusIn = ({ cluster }: Scene, group: string) => statusOf(cluster.url, groupQuery(group));

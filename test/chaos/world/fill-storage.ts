@@ -1,13 +1,25 @@
+import { slotOf } from "../../../src/log/slot.ts";
 import { untilAnswered } from "../clients/until-answered.ts";
+import { groupWith } from "./groups.ts";
 import type { Scene } from "./scene.ts";
+import { splitByHand, untilSplit } from "./splits.ts";
 
 const record = "x".repeat(1_000_000);
 
-/** Fills a log until the cluster refuses records, and deletes it. All others must be able to go on after that. */
+/**
+ * Fills a log until the cluster refuses records, and deletes it. All others must be able to go on after that. If groups split, the
+ * full one does before the deletion.
+ */
 export async function fillStorage(scene: Scene): Promise<void> {
-  const url = new URL(`/v1/logs/filler${scene.plan.seed}`, scene.cluster.url);
+  const name = `filler${scene.plan.seed}`;
+  const url = new URL(`/v1/logs/${name}`, scene.cluster.url);
   await untilAnswered(scene, url, { method: "PUT" });
   while ((await append(`${url}/records`)) !== 507 && !scene.over.aborted);
+  if (scene.cluster.splits) {
+    const group = await groupWith(scene.cluster.url, slotOf(name));
+    const isSplit = (await splitByHand(scene, group)) !== null && (await untilSplit(scene, group));
+    if (isSplit) scene.marks.count("full group split");
+  }
   await untilAnswered(scene, url, { method: "DELETE" });
 }
 

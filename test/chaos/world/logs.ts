@@ -1,5 +1,4 @@
 import { untilServed } from "../../../src/local/requests.ts";
-import { readFrom } from "../../cluster/requests.ts";
 import { recordOf } from "../clients/record-of.ts";
 import { type NativeRecord, seenOf } from "../followers/native-queries.ts";
 import type { FinalLogs } from "../history.ts";
@@ -42,7 +41,7 @@ export async function closeLogs(scene: Scene): Promise<void> {
 export async function readLogs(scene: Scene): Promise<FinalLogs> {
   const logs = new Map<string, readonly string[]>();
   for (const log of scene.plan.logs) {
-    logs.set(log.name, await readLog(scene, log.name));
+    logs.set(log.name, await readLog(urlOf(scene, log)));
     const { archived = 0 } = await untilServed<{ readonly archived?: number }>(urlOf(scene, log));
     if (archived > 0) scene.marks.count("log with archived records");
   }
@@ -58,14 +57,18 @@ export async function deleteLogs(scene: Scene): Promise<void> {
   for (const log of scene.plan.logs) await until(() => isGone(log), PATIENCE_MS);
 }
 
-async function readLog(scene: Scene, name: string): Promise<readonly string[]> {
+/** All records of the log with this address. */
+export async function readLog(log: URL): Promise<readonly string[]> {
   const texts: string[] = [];
   for (;;) {
-    const page = await readFrom(scene.cluster.url, encodeURIComponent(name), `from=${texts.length}`);
+    const url = new URL(`${log}/records?from=${texts.length}`);
+    const page = await untilServed<{ readonly records: readonly NativeRecord[] }>(url, {
+      headers: { Accept: "application/json" },
+    });
     if (page.records.length === 0) return texts;
-    for (const record of page.records as readonly NativeRecord[]) {
+    for (const record of page.records) {
       const { seq, text } = seenOf(record);
-      if (seq !== texts.length) throw new Error(`${name}: record ${seq} is read at ${texts.length}`);
+      if (seq !== texts.length) throw new Error(`${log.pathname}: record ${seq} is read at ${texts.length}`);
       texts.push(text);
     }
   }

@@ -1,8 +1,10 @@
 import { untilServed } from "../../../src/local/requests.ts";
+import { firstSlotOf } from "../../../src/log/slot.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { recordOf } from "../clients/record-of.ts";
 import { bothWays, FAR_HEADER, FAR_WORKER, type Way, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";
+import { groupQuery, nameAfter } from "./groups.ts";
 import type { LogPlan } from "./plan.ts";
 import { PATIENCE_MS, type Scene } from "./scene.ts";
 import { until } from "./until.ts";
@@ -19,52 +21,61 @@ interface Described {
  * One node gives up the others by force, while they keep running as a second cluster on the same bucket. Later they come back.
  *
  * The survivor has the newest log, and the scene's clients stay on its side. So they may lose nothing, and the oracle judges them as
- * always. The other side has a Worker of its own. Whatever is acknowledged there must leave no trace in the survivor's logs.
+ * always. The other side has a Worker of its own. Whatever is acknowledged there must leave no trace in the survivor's logs. If groups
+ * split, nobody writes there: the other side may complete a split, and then its records rightly stay.
  */
-export async function loseMajority(scene: Scene): Promise<void> {
-  const { survivor, lost, regions } = await split(scene);
+export async function loseMajority(scene: Scene, group: string): Promise<void> {
+  const { survivor, lost, regions } = await cutOff(scene, group);
   const growsFirst = scene.randomOf("survivor").chance(0.5);
   try {
-    const [path] = await Promise.all([recover(scene, survivor, lost), diverge(scene)]);
-    if (growsFirst) await grow(scene, regions);
+    const [path] = await Promise.all([
+      recover(scene, group, survivor, lost),
+      scene.cluster.splits || diverge(scene),
+    ]);
+    if (growsFirst) await grow(scene, group, regions);
     // The lost nodes may acknowledge appends until they reach the survivor, so the clients are kept from them until then.
-    await cut(scene, between([WORKER], lost));
+    await cut(scene, group, between([WORKER], lost));
     await waitFor("the nodes that were given up still serve", () =>
       askFar(scene, "GET", path).then(Boolean, () => false),
     );
   } finally {
     // The next seed needs a whole cluster, also after a finding.
-    await cut(scene, []);
-    await grow(scene, regions);
+    await cut(scene, group, []);
+    await grow(scene, group, regions);
   }
 }
 
 /** Cuts the node with the newest log off from the others. `regions`: where the others are. */
-async function split(scene: Scene) {
+async function cutOff(scene: Scene, group: string) {
   const { url } = scene.cluster;
   // The far Worker learns who the members are.
-  await askFar(scene, "PUT", "/v1/logs/before-the-split", {});
-  const nodes = (await statusOf(url)).members.map(({ id }) => id);
+  await askFar(scene, "PUT", pathIn(group, "before-the-cut"), {});
+  const nodes = (await statusOf(url, groupQuery(group))).members.map(({ id }) => id);
   // Nothing is committed while the survivor is chosen.
-  await cut(scene, between(nodes, nodes));
-  const [newest, ...others] = (await statusOf(url)).members.toSorted(
+  await cut(scene, group, between(nodes, nodes));
+  const [newest, ...others] = (await statusOf(url, groupQuery(group))).members.toSorted(
     (a, b) => b.last_term - a.last_term || b.last_index - a.last_index,
   );
   const survivor = newest?.id ?? 0;
   const lost = others.map(({ id }) => id);
   const apart = between([WORKER, survivor], [FAR_WORKER, ...lost]);
-  await cut(scene, [...apart, ...between(lost, lost)]);
+  await cut(scene, group, [...apart, ...between(lost, lost)]);
   // A cut does not end the sockets that are open already.
   scene.cutLines();
-  await cut(scene, apart);
+  await cut(scene, group, apart);
   return { survivor, lost, regions: others.map(({ region }) => region) };
 }
 
 /** Forces the recovery. Returns the path of a new log, which only the survivor's cluster has. */
-async function recover(scene: Scene, survivor: number, lost: readonly number[]): Promise<string> {
+async function recover(
+  scene: Scene,
+  group: string,
+  survivor: number,
+  lost: readonly number[],
+): Promise<string> {
   const { url } = scene.cluster;
   // Both requests wait for the lost nodes as long as they may.
-  const query = "?timeout_ms=1000";
+  const query = `?timeout_ms=1000&group=${group}`;
   await waitFor("the survivor does not go on alone", async () => {
     await ask(scene, "POST", `/v1/clusters/main/members/${survivor}/recover${query}`, {
       lost,
@@ -72,18 +83,18 @@ async function recover(scene: Scene, survivor: number, lost: readonly number[]):
     });
     return (await statusOf(url, query)).members.length === 1;
   });
-  const path = `/v1/logs/without-${lost.join("-")}`;
+  const path = pathIn(group, `without-${lost.join("-")}`);
   await untilServed(new URL(path, url), { method: "PUT" });
   return path;
 }
 
 /** Gives the survivor new members, unless it has some. */
-function grow(scene: Scene, regions: readonly string[]): Promise<void> {
+function grow(scene: Scene, group: string, regions: readonly string[]): Promise<void> {
   return waitFor("the survivor gets no new members", async () => {
-    const { members, configuration } = await statusOf(scene.cluster.url);
+    const { members, configuration } = await statusOf(scene.cluster.url, groupQuery(group));
     if (members.length > 1) return configuration.state === "stable";
     const change = { add: regions.map((region) => ({ region })), expected_index: configuration.index };
-    await ask(scene, "POST", "/v1/clusters/main/members", change);
+    await ask(scene, "POST", `/v1/clusters/main/members${groupQuery(group)}`, change);
     return false;
   });
 }
@@ -120,7 +131,12 @@ function askFar<T>({ cluster }: Scene, method: string, path: string, value?: unk
 const between = (some: readonly number[], others: readonly number[]): readonly Way[] =>
   some.flatMap((one) => others.flatMap((other) => bothWays(one, other)));
 
-const cut = (scene: Scene, cuts: readonly Way[]) => ask(scene, "PUT", "/chaos/network", { cuts, trouble: 0 });
+/** The path of a log that stays in this group. */
+const pathIn = (group: string, prefix: string): string =>
+  `/v1/logs/${nameAfter(firstSlotOf(`~${group}`), prefix)}`;
+
+const cut = (scene: Scene, group: string, cuts: readonly Way[]) =>
+  ask(scene, "PUT", "/chaos/network", { group, cuts, trouble: 0 });
 
 async function waitFor(finding: string, isDone: () => Promise<boolean>): Promise<void> {
   if (!(await until(isDone, PATIENCE_MS))) throw new Error(finding);

@@ -79,6 +79,8 @@ export interface SubscriptionPlan {
   readonly type: "webhook" | "pull-wake";
   /** Whether it names its streams. If not, it has a pattern. */
   readonly isExplicit: boolean;
+  /** The streams that it names; by default all logs. */
+  readonly logs?: readonly LogPlan[];
   readonly leaseMs: number;
   readonly workers: number;
   /** Probability that a worker processes a wake at once. */
@@ -126,7 +128,21 @@ export type FaultKind =
   | "downgrade a node"
   /** The Worker and all nodes do, one after the other. */
   | "upgrade all"
-  | "roll back all";
+  | "roll back all"
+  /** The nodes of the group that is being split off crash, born or not. */
+  | "crash new nodes"
+  /** For a while, the nodes of a group and those of all others don't reach each other. */
+  | "cut the groups apart"
+  | "cancel the split"
+  /** The command line makes a backup, and restores it into a new cluster. */
+  | "back up";
+
+/** A split that happens beside a fault. */
+export interface SplitPlan {
+  readonly by: "hand" | "load";
+  /** How long before the fault the split begins, ms. Negative: the fault comes first. */
+  readonly leadMs: number;
+}
 
 export interface FaultPlan {
   /** The number of answered batches at which it strikes. */
@@ -136,6 +152,9 @@ export interface FaultPlan {
   readonly place: number;
   /** The id of the group whose nodes it strikes; by default the first. */
   readonly group?: string;
+  /** With splits it strikes the group that has this slot by then, whatever `group` says. */
+  readonly slot?: number;
+  readonly split?: SplitPlan;
 }
 
 /** All that a seed decides. */
@@ -152,4 +171,6 @@ export interface Plan {
   readonly versions: readonly Version[];
   /** Whether connections break and are slow. If not, only faults and the clients end them. */
   readonly isRough: boolean;
+  /** The longest pause before a request of the client that uses a log alone, ms; by default a short one. */
+  readonly keeperThinkMsMax?: number;
 }

@@ -4,11 +4,25 @@ import { useDatabases } from "./databases.ts";
 /** The rows of the databases of a group's nodes, read beside the running process. */
 export function readReplicas(directory: string, group = "0"): readonly Replica[] {
   return useDatabases(directory, group, { readOnly: true }, (database, node) => {
-    const mark = database.prepare("SELECT judged_index AS judged FROM node").get();
+    // The nodes of a new group pull from different replicas, which may have removed different dead rows.
+    const pulled = "iif(identity ->> 'origin' IS NULL, 0, snapshot_index)";
+    const mark = database.prepare(`SELECT max(judged_index, ${pulled}) AS judged FROM node`).get();
     const { judged } = mark as { readonly judged: number };
     const rows = database.prepare(
       "SELECT idx, term, kind, log, start, count, checksum, hex(data) AS data FROM entries ORDER BY idx",
     );
     return { node, judged, rows: rows.all() as unknown as readonly Row[] };
   });
+}
+
+/** The nodes of new groups that are not born, and have not given up either. */
+export function readPullers(directory: string): readonly string[] {
+  const isPulling =
+    "phase = 'prepared' AND identity ->> 'origin' IS NOT NULL AND NOT EXISTS (SELECT 1 FROM removal)";
+  return useDatabases(directory, null, { readOnly: true }, (database, node, group) =>
+    database
+      .prepare(`SELECT 1 FROM node WHERE ${isPulling}`)
+      .all()
+      .map(() => `${group}/${node}`),
+  ).flat();
 }

@@ -49,9 +49,11 @@ export class Scene {
   settled = 0;
   /** Whether writers pause. */
   isLull = false;
+  /** Writers pause at this number of batches, so that they have some left for the next split. */
+  heldAt = Number.POSITIVE_INFINITY;
   /** Whether the faults are over. */
   isHealed = false;
-  readonly #lines: Line[] = [];
+  readonly #lines = new Map<string, Line>();
   readonly #clients: Promise<unknown>[] = [];
   readonly #over = new AbortController();
   readonly #beganAt = performance.now();
@@ -115,7 +117,7 @@ export class Scene {
 
   /** Waits, before each batch of a writer, for the end of a lull, and for a random pause of up to `ms`. */
   async pause(thinkMs: number): Promise<void> {
-    await until(() => !this.isLull || this.over.aborted, PATIENCE_MS);
+    await until(() => !(this.isLull || this.settled >= this.heldAt) || this.over.aborted, PATIENCE_MS);
     await setTimeout(thinkMs);
   }
 
@@ -125,7 +127,10 @@ export class Scene {
     return new Random(texts ^ this.plan.seed);
   }
 
+  /** The line of a client, which keeps it if it goes on to another log. */
   async lineOf(client: string): Promise<Line> {
+    const known = this.#lines.get(client);
+    if (known !== undefined) return known;
     const onCut = (): void => {
       this.marks.count("line cut");
       this.say(() => `${client}: its line is cut`);
@@ -133,17 +138,17 @@ export class Scene {
     const address = () => (this.cluster.isRunning ? this.cluster.url : null);
     const line = new Line(this.randomOf(`the line of ${client}`), address, onCut);
     if (!this.plan.isRough || this.isHealed) line.calm();
-    this.#lines.push(line);
+    this.#lines.set(client, line);
     return line.start();
   }
 
   cutLines(): void {
-    for (const line of this.#lines) line.cut();
+    for (const line of this.#lines.values()) line.cut();
   }
 
   heal(): void {
     this.isHealed = true;
-    for (const line of this.#lines) line.calm();
+    for (const line of this.#lines.values()) line.calm();
   }
 
   /** Keeps a client that runs until the scene is over. If it fails, `end` says so. */
@@ -159,7 +164,7 @@ export class Scene {
     try {
       await Promise.all(this.#clients);
     } finally {
-      await Promise.all(this.#lines.map((line) => line.stop()));
+      await Promise.all([...this.#lines.values()].map((line) => line.stop()));
     }
   }
 }

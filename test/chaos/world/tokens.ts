@@ -15,15 +15,16 @@ export function useTokens(): void {
 const withToken: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
   const headers = new Headers(options.headers as HeadersInit);
   if (headers.has("Authorization")) return dispatch(options, handler);
-  void sign().then((token) => {
+  void sign(lifeS).then((token) => {
     headers.set("Authorization", `Bearer ${token}`);
     dispatch({ ...options, headers: Object.fromEntries(headers) }, handler);
   });
   return true;
 };
 
-const sign = (): Promise<string> =>
+/** A token that allows everything for this many seconds. */
+export const sign = (seconds: number): Promise<string> =>
   new SignJWT({ actions: ["read", "append", "admin"], prefix: "" })
     .setProtectedHeader({ alg: "HS256" })
-    .setExpirationTime(`${lifeS}s`)
+    .setExpirationTime(`${seconds}s`)
     .sign(new TextEncoder().encode(SECRET));

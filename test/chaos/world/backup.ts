@@ -1,0 +1,51 @@
+import { join } from "node:path";
+import { untilServed } from "../../../src/local/requests.ts";
+import { Program } from "../../cli/program.ts";
+import { readLog } from "./logs.ts";
+import type { Scene } from "./scene.ts";
+import { sign } from "./tokens.ts";
+
+/** How often a command is run again, as its user would after an interruption. */
+const attemptsMax = 3;
+/** How long the token of the command line lasts, seconds. */
+const tokenS = 600;
+
+/**
+ * Backs up the cluster with the command line, and restores the file into a new cluster. Each log there must be the beginning of its
+ * original, with all records that were acknowledged before the backup began.
+ */
+export async function backUp(scene: Scene): Promise<void> {
+  const { url, directory } = scene.cluster;
+  const copy = `copy${Math.round(scene.now())}`;
+  const file = join(directory, `${copy}.backup`);
+  const acknowledged = scene.appends.filter(({ acknowledgedMs }) => acknowledgedMs !== null);
+  await run(scene, "backup", file);
+  await untilServed(new URL(`/v1/clusters/${copy}`, url), { method: "PUT" });
+  await run(scene, "restore", file, "--cluster", copy);
+  for (const { name } of scene.plan.logs) {
+    const read = (cluster: string) =>
+      readLog(new URL(`/v1/clusters/${cluster}/logs/${encodeURIComponent(name)}`, url));
+    const [restored, original] = [await read(copy), await read("main")];
+    const wrong = restored.findIndex((text, seq) => text !== original[seq]);
+    if (wrong !== -1) scene.faults.push(`${name}: the backup has another record at ${wrong}`);
+    const kept = new Set(restored);
+    const lost = acknowledged.find(
+      ({ log, records }) => log === name && !records.every((text) => kept.has(text)),
+    );
+    if (lost !== undefined)
+      scene.faults.push(`${name}: the backup lacks an acknowledged batch of ${lost.writer}`);
+  }
+}
+
+/** Runs a command until it succeeds. Throws if it never does. */
+async function run(scene: Scene, ...args: readonly string[]): Promise<void> {
+  const { url, directory, isClosed } = scene.cluster;
+  const token = isClosed ? { TIMBERLINE_TOKEN: await sign(tokenS) } : {};
+  const program = new Program(directory, { TIMBERLINE_URL: url, ...token });
+  for (let attempt = 1; ; attempt += 1) {
+    const { code, stderr } = await program.run(...args);
+    scene.say(() => `${args[0]}: exit code ${code} ${stderr}`);
+    if (code === 0) return;
+    if (attempt === attemptsMax) throw new Error(`${args[0]} fails: ${stderr}`);
+  }
+}
