@@ -6,8 +6,10 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { withCluster } from "../src/local/cluster.ts";
-import { currentLeader, moveLeadership, Platform } from "../src/local/requests.ts";
+import { attempt, currentLeader, moveLeadership, Platform } from "../src/local/requests.ts";
+import { groupsMax } from "../src/log/slot.ts";
 import { eitherVersion } from "../test/chaos/last-release.ts";
+import { groupsNow, widestOf } from "../test/chaos/world/groups.ts";
 import { deploy } from "../test/chaos/world/versions.ts";
 import {
   groupsOption,
@@ -22,7 +24,7 @@ const SUITE = "test/conformance/conformance.test.ts";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const VITEST = join(ROOT, "node_modules/vitest/vitest.mjs");
 const NODES = 3;
-const MOVE_EVERY_MS = 2_000;
+const EVERY_MS = 2_000;
 
 const USAGE = `Usage: npm run conformance -- [options]
 
@@ -31,6 +33,7 @@ how many of its tests passed. Exits with 1 if one failed.
 
   --disturb     Moves leadership to another node every two seconds
   --groups N    The cluster has N Raft groups (default 1). --disturb and --last reach only the first
+  --splits      Splits a group every two seconds, until there are ${groupsMax}
   --last PLACES These run the last release, and the others the sources: 0 is the Worker, 1 to 3 are nodes, as in 0,2
   --url URL     Tests this server instead of a local cluster, with the token in CONFORMANCE_TOKEN if it needs one
   --help        Show this`;
@@ -40,13 +43,14 @@ await runProgram(USAGE, async () => {
     options: {
       disturb: { type: "boolean", default: false },
       groups: { type: "string", default: "1" },
+      splits: { type: "boolean", default: false },
       last: { type: "string", default: "" },
       url: { type: "string" },
     },
   });
   if (values.url !== undefined) {
-    if (values.disturb || values.groups !== "1" || values.last !== "")
-      throw new UsageError("--disturb, --groups and --last work only with the local cluster");
+    if (values.disturb || values.splits || values.groups !== "1" || values.last !== "")
+      throw new UsageError("--disturb, --splits, --groups and --last work only with the local cluster");
     await runSuite(urlOption(values.url));
     return;
   }
@@ -61,7 +65,10 @@ await runProgram(USAGE, async () => {
     const options = { data: join(directory, "data"), nodes: NODES, port: 0, vars, ...worker };
     await withCluster(options, async ({ url }) => {
       await deploy(url, "last", places);
-      await (values.disturb ? runDisturbed(url) : runSuite(url));
+      await runDisturbed(url, [
+        ...(values.disturb ? [moveLeader] : []),
+        ...(values.splits ? [splitGroups] : []),
+      ]);
       const broken = Object.keys((await new Platform(url).usage()).refused);
       if (broken.length > 0) throw new Error(`Rules of Cloudflare were broken: ${broken.join(", ")}`);
     });
@@ -81,26 +88,47 @@ async function runSuite(url: string): Promise<void> {
   if (code !== 0) throw new Error("The suite did not pass");
 }
 
-async function runDisturbed(url: string): Promise<void> {
+/** Something that happens until the suite is over. Returns a line that says how often it happened. */
+type Disturbance = (url: string, over: AbortSignal) => Promise<string>;
+
+async function runDisturbed(url: string, disturbances: readonly Disturbance[]): Promise<void> {
   const over = new AbortController();
-  const moves = moveLeader(url, over.signal);
+  const lines = Promise.all(disturbances.map((disturb) => disturb(url, over.signal)));
   try {
     await runSuite(url);
   } finally {
     over.abort();
-    console.log(`Leadership moved ${await moves} times`);
+    for (const line of await lines) console.log(line);
   }
 }
 
-/** Hands leadership to the next node again and again. Returns how many times it moved. */
-async function moveLeader(url: string, over: AbortSignal): Promise<number> {
+/** Waits until the next disturbance is due. False: the suite is over. */
+const isDue = (over: AbortSignal): Promise<boolean> =>
+  setTimeout(EVERY_MS, true, { signal: over }).catch(() => false);
+
+/** Hands leadership to the next node again and again. */
+async function moveLeader(url: string, over: AbortSignal): Promise<string> {
   let moves = 0;
-  while (!over.aborted) {
-    await setTimeout(MOVE_EVERY_MS, undefined, { signal: over }).catch(() => undefined);
-    if (over.aborted) break;
+  while (await isDue(over)) {
     const { leader } = await currentLeader(url);
     await moveLeadership(url, (leader % NODES) + 1);
     moves += 1;
   }
-  return moves;
+  return `Leadership moved ${moves} times`;
+}
+
+/** Splits the widest group again and again. A group refuses while its last split is not complete. Throws if none has split. */
+async function splitGroups(url: string, over: AbortSignal): Promise<string> {
+  const first = await groupsNow(url);
+  let groups = first;
+  while (groups.length < groupsMax && (await isDue(over))) {
+    groups = await groupsNow(url);
+    await attempt(
+      new URL(`/v1/clusters/main/groups/${widestOf(groups).id}/splits`, url),
+      { method: "POST" },
+      over,
+    );
+  }
+  if (groups.length === first.length) throw new Error("No group has split");
+  return `Groups split ${groups.length - first.length} times`;
 }
