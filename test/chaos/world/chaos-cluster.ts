@@ -20,7 +20,7 @@ const archiveVars = { ARCHIVE_AFTER_BYTES: "20000", ARCHIVE_VOLUME_BYTES: "50000
 /** A group of a cluster with `splits` splits by itself after this long under load, ms. */
 export const SPLIT_AFTER_MS = 2_400;
 
-const splitVars = { SPLIT_AFTER_MS: String(SPLIT_AFTER_MS), SPLIT_WRITES_PER_SECOND: "18" };
+const splitVars = { SPLIT_AFTER_MS: String(SPLIT_AFTER_MS), SPLIT_WRITES_PER_SECOND: "8" };
 
 /** The cluster on which seeds run, one after the other. The running seed receives its log lines. */
 export class ChaosCluster extends LocalCluster {

@@ -19,10 +19,10 @@ export function useDatabases<T>(
   return ofNodes.flatMap((file) => {
     const database = new DatabaseSync(file, { timeout: lockedMs, ...options });
     try {
-      const node = database.prepare("SELECT identity FROM node").get();
-      // A split may be cancelled before a node of the new group has its identity.
-      if (node === undefined) return [];
-      const { id, cluster } = JSON.parse(String(node.identity)) as Identity;
+      // A split may be cancelled before a node of the new group has its tables.
+      if (database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node'").get() === undefined) return [];
+      const node = database.prepare("SELECT identity FROM node").get() as { readonly identity: string };
+      const { id, cluster } = JSON.parse(node.identity) as Identity;
       return group === null || cluster === groupName(group) ? [use(database, id, cluster)] : [];
     } finally {
       database.close();

@@ -35,6 +35,8 @@ const splitMs = 400;
 const startMs = 1_000;
 /** The longest pause of a writer, ms. It is long, so that their batches last through a split. */
 const thinkMsMax = 100;
+/** The same for the keeper. If it wrote much more, one half would have most of the load, and no split by load would come. */
+const keeperThinkMsMax = 300;
 
 /**
  * The plan for a cluster whose groups split. It has two to four splits, each beside a fault of its own, and one more beside a forced
@@ -74,6 +76,7 @@ export function withSplits(plan: Plan, batches: number, { groups, archives }: Ch
     ...plan,
     logs: [...plan.logs, ...loaded],
     writers: plan.writers.map((writer) => ({ ...writer, thinkMsMax })),
+    keeperThinkMsMax,
     faults: [...drawn, ...added].toSorted((a, b) => a.at - b.at),
   };
 }
