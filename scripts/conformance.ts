@@ -54,6 +54,8 @@ await runProgram(USAGE, async () => {
     await runSuite(urlOption(values.url));
     return;
   }
+  if (values.splits && values.groups === String(groupsMax))
+    throw new UsageError(`--splits needs fewer than ${groupsMax} groups`);
   const vars = { GROUPS: String(groupsOption(values.groups)) };
   const directory = await mkdtemp(join(tmpdir(), "timberline-conformance-"));
   try {
