@@ -43,6 +43,7 @@ const ownVars = {
   SLEEP_AFTER_MS: "1000",
   WRITERS_WINDOW_MS: "10000",
   SPLIT_AFTER_MS: "4200",
+  SPLIT_WRITES_PER_SECOND: "18",
 };
 
 /** Followers, readers, consumers and subscriptions use this many of the logs. */
@@ -77,6 +78,12 @@ await runProgram(USAGE, async () => {
     const scene = new Scene(plan, cluster);
     const splits: Split[] = [];
     const { history, findings } = await outcomeOf(scene, () => work(scene, lengthMs, splits));
+    for (const { writer, log, sentMs, acknowledgedMs, attempts } of scene.appends)
+      if (sentMs !== null && (acknowledgedMs ?? sentMs) - sentMs > aroundMs)
+        scene.trace.say(
+          sentMs,
+          () => `${writer} waited for ${log} until ${acknowledgedMs}: ${JSON.stringify(attempts)}`,
+        );
     const records = [...(history?.logs.values() ?? [])].flat().length;
     console.log(
       timesOf(
@@ -87,9 +94,10 @@ await runProgram(USAGE, async () => {
     console.log(
       [...findings, `${records} records in ${plan.logs.length} logs, ${findings.length} findings`].join("\n"),
     );
-    if (findings.length === 0) return;
-    console.log(`the trace: ${keep("splits.txt", `${scene.trace.lines?.join("\n")}\n`)}`);
-    process.exitCode = 1;
+    console.log(
+      `the trace, with the slow appends at its end: ${keep("splits.txt", `${scene.trace.lines?.join("\n")}\n`)}`,
+    );
+    process.exitCode = findings.length > 0 ? 1 : 0;
   } finally {
     await cluster.stop();
     cluster.remove();

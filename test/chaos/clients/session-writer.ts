@@ -10,6 +10,8 @@ import { attemptOf } from "./refusals.ts";
 import { sessionPath, Wire } from "./wire.ts";
 
 const retryMs = 20;
+/** The longest pause before a batch is sent again, ms. A slow writer's pause would count as time that the cluster took. */
+const againMsMax = 50;
 
 /** A batch with its number. */
 interface Numbered {
@@ -80,7 +82,8 @@ export class SessionWriter {
     while (underWay.length < this.#plan.window) {
       const next = this.#again.shift() ?? this.#draw();
       if (next === null) return;
-      await this.#scene.pause(this.#random.between(0, this.#plan.thinkMsMax));
+      const thinkMs = this.#random.between(0, this.#plan.thinkMsMax);
+      await this.#scene.pause(next.append.sentMs === null ? thinkMs : Math.min(thinkMs, againMsMax));
       underWay.push(next);
       this.#scene.sent(next.append);
       wire.say(this.#messageOf(next));
