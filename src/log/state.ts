@@ -2,6 +2,7 @@ import type {
   AppendCommand,
   ArchiveRule,
   Batch,
+  Command,
   CreateCommand,
   LogState,
   Retention,
@@ -107,4 +108,12 @@ export function appendCommand(
   parts: AppendParts = {},
 ): AppendCommand {
   return { kind: "append", name, count, records, ...plainAppend, ...parts };
+}
+
+/** The name of the source, if the command begins a fork. */
+export function sourceOf(command: Command): string | undefined {
+  if (command.kind === "create") return command.fork?.sourceName;
+  return command.kind === "restore" && command.step.kind === "begin"
+    ? command.step.fork?.sourceName
+    : undefined;
 }

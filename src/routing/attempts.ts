@@ -74,7 +74,7 @@ export class Attempts {
   readonly #cluster: string;
   #attempts = 0;
   #last: FailureReason = "not-leader";
-  #mayHaveHappened = false;
+  #mayHaveHappened: boolean;
   #limit: AccountLimit | undefined;
   /** How many answers in a row said that the cluster is deleted. */
   #deleted = 0;
@@ -84,6 +84,7 @@ export class Attempts {
     this.#world = world;
     this.#call = call;
     this.#cluster = clusterNameOf(group);
+    this.#mayHaveHappened = call.mayHaveHappened === true;
   }
 
   /** How long the next attempt may take, ms. Throws when the time is over. */

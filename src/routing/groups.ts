@@ -1,12 +1,13 @@
-import { Problem } from "../http/problem.ts";
+import { nullIfProblem, Problem } from "../http/problem.ts";
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
-import { isRefused, type Outcome, type OutcomeOf, type Refusal } from "../log/outcome.ts";
-import { encodeAlias, firstSlotOf, groupsMax, slotOf, slotOfLife } from "../log/slot.ts";
-import { createCommand } from "../log/state.ts";
+import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../log/outcome.ts";
+import { clusterNameOf, encodeAlias, firstSlotOf, groupsMax, slotOf, slotOfLife } from "../log/slot.ts";
+import { createCommand, sourceOf } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
 import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../transport/protocol.ts";
+import { canRepeat } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import type { Roster } from "./targets.ts";
@@ -30,6 +31,12 @@ export interface Holder {
 /** The most aliases that are remembered. If there are more, all are forgotten. */
 const aliasesMax = 10_000;
 
+/** The most times that a request is sent on. Each group can name a split that the isolate did not know, and an alias. */
+const hopsMax = 2 * groupsMax + 1;
+
+/** How long a failed request may go on to find out whether its group still exists, ms. */
+const originMs = 1_000;
+
 /**
  * Sends the requests about a log to the Raft group that holds it (decision 24). That is the group with the slot of the log's name,
  * unless that group has an alias for the name. What this class remembers only saves calls: a node refuses the logs of other groups.
@@ -48,54 +55,45 @@ export class Groups {
   /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given group. */
   holder(cluster: Cluster, name: string): Holder {
     const groups = this.#roster.groups(cluster);
-    if (groups === null || groups.length === 1 || systemLogs.includes(name))
-      return { group: cluster, alias: null };
-    const alias = this.#aliases.get(keyOf(groups, name)) ?? null;
-    return { group: groupAt(groups, alias ?? slotOf(name)), alias };
+    if (groups === null || systemLogs.includes(name)) return { group: cluster, alias: null };
+    const alias = this.#aliases.size === 0 ? null : (this.#aliases.get(keyOf(cluster, name)) ?? null);
+    const isAlone = groups.length === 1 && groups[0]?.name === cluster.name;
+    return { group: isAlone ? cluster : groupAt(groups, alias ?? slotOf(name)), alias };
   }
 
   /** Notes an alias that a group has reported. */
   learn(cluster: Cluster, name: string, slot: number): void {
     if (this.#aliases.size >= aliasesMax) this.#aliases.clear();
-    this.#aliases.set(keyOf(this.#roster.groups(cluster) ?? [], name), slot);
+    this.#aliases.set(keyOf(cluster, name), slot);
   }
 
-  /** Sends a command to the leader of its log's group. A new fork is made in the group of its source. Throws as `Router.command`. */
-  async command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
-    const send = () =>
-      this.#follow(call, cluster, command.name, (at, { group }) => this.#router.command(at, group, command));
+  /**
+   * Sends a command to the leader of its log's group. A new fork is made in the group of its source. Throws as `Router.command`, but
+   * never `moved`.
+   */
+  command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
-    if (source === undefined) return send();
-    // A fork always asks the group of its name, so that it writes an alias again that a forced recovery has lost.
-    this.#aliases.delete(keyOf(this.#roster.groups(cluster) ?? [], command.name));
-    let outcome = await send();
-    // If the groups are still the same after an attempt, no split has come between the name and its source.
-    for (let known = 1; refusalIn(outcome)?.reason === "source-not-found"; outcome = await send()) {
-      const { length } = this.#roster.groups(cluster) ?? [];
-      if (length <= known) break;
-      known = length;
-      const refusal = await this.#joinSource(call, cluster, command.name, source);
-      if (refusal !== null) return { kind: "refused", refusal };
-    }
-    return outcome;
+    if (source !== undefined) return this.#fork(call, cluster, command, source);
+    const send = (at: Call, { group }: Holder) => this.#router.command(at, group, command);
+    return this.#follow(call, cluster, command.name, send, canRepeat(command));
   }
 
-  /** Asks a node of the log's group. `build` makes the request of each attempt. Throws as `Router.query`. */
+  /** Asks a node of the log's group. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
   async query<Q extends LogQuery>(
     call: Call,
     cluster: Cluster,
     name: string,
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
-    const ask = (request: () => QueryRequest<Q>) =>
-      this.#follow(call, cluster, name, async (at, holder) => ({
-        ...(await this.#router.query(at, holder.group, request)),
-        ...holder,
-      }));
-    const answer = await ask(build);
+    let asked: Holder | undefined;
+    const answer = await this.#follow(call, cluster, name, (at, holder) => {
+      asked = holder;
+      return this.#router.query(at, holder.group, build);
+    });
     const { kind }: QueryResult = answer.result;
-    if (kind !== "log-not-found" || !this.#mayLackAlias(cluster, build())) return answer as Found<Q>;
-    return (await ask(() => ({ ...build(), consistency: "linearizable" }))) as Found<Q>;
+    if (kind === "log-not-found" && this.#mayLackAlias(cluster, build()))
+      return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
+    return Object.assign(answer, asked) as Found<Q>;
   }
 
   /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's group. */
@@ -103,68 +101,122 @@ export class Groups {
     return consistency === "local" && minIndex > 0 && this.#roster.hasSeveral(cluster);
   }
 
-  /** Sends a request to the holder of a name, and follows its alias. */
+  /** Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`. */
   async #follow<A extends Outcome | QueryAnswer>(
-    call: Call,
+    first: Call,
     cluster: Cluster,
     name: string,
     send: (call: Call, holder: Holder) => Promise<A>,
+    isRepeatable = false,
   ): Promise<A> {
-    for (let aliases = 0; ; ) {
-      const { group, alias } = this.holder(cluster, name);
+    let call = first;
+    for (let hops = 0; hops < hopsMax; hops += 1) {
+      const holder = this.holder(cluster, name);
+      const { group, alias } = holder;
       try {
-        const answer = await send(
-          alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } },
-          { group, alias },
-        );
+        const at = alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } };
+        const answer = await send(at, holder);
         const slot = aliasIn(answer);
         if (slot === null) return answer;
-        if (++aliases > groupsMax) throw new Error(`the aliases of ${name} lead in a circle`);
         this.learn(cluster, name, slot);
       } catch (error) {
         // The group that refused has named its splits. A new isolate also learns so how many groups there are.
-        const known = this.holder(cluster, name);
-        if (!isMoved(error) || (known.group.name === group.name && known.alias === alias)) throw error;
+        if (isProblem(error, "moved")) continue;
+        if (isProblem(error, "no-leader") && group.isSplitOff) await this.#askOrigin(call, group);
+        const mayGoOn = isRepeatable && isProblem(error, "outcome-unknown");
+        if (!mayGoOn || this.holder(cluster, name).group.name === group.name) throw error;
+        // The new group has all that the old one has done, so it can tell a duplicate.
+        call = { ...call, mayHaveHappened: true };
       }
+    }
+    throw new Error(`the aliases of ${name} lead in a circle`);
+  }
+
+  /**
+   * Asks the group from which a silent group was split off. After a forced recovery the split may be cancelled, and only that group
+   * can tell. The next request then goes to the right group.
+   */
+  async #askOrigin(call: Call, group: Cluster): Promise<void> {
+    const origin = this.#groupAt(group, firstSlotOf(group.name) - 1);
+    const request = requestOf({ kind: "ends", names: [] }, "local");
+    const later = { ...call, deadline: call.deadline + originMs };
+    await this.#router.query(later, origin, () => request).catch(nullIfProblem);
+  }
+
+  /**
+   * Makes a fork. A group says `source-not-found` also if another group has the source. Then the name gets an alias if it can, and
+   * the command is sent again.
+   */
+  async #fork<C extends Command>(
+    call: Call,
+    cluster: Cluster,
+    command: C,
+    source: string,
+  ): Promise<OutcomeOf<C>> {
+    const { name } = command;
+    let asked = cluster;
+    const send = (at: Call, { group }: Holder) => {
+      asked = group;
+      return this.#router.command(at, group, command);
+    };
+    // A fork always asks the group of its name, so that it writes an alias again that a forced recovery has lost.
+    this.#aliases.delete(keyOf(cluster, name));
+    for (let known: readonly Cluster[] | null = null, slot = 0; ; ) {
+      const outcome = await this.#follow(call, cluster, name, send, true);
+      if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#roster.hasSeveral(cluster))
+        return outcome;
+      // If the groups are still the same after an attempt, no split has come between the name and its source.
+      if (known === this.#roster.groups(cluster))
+        return asked.name === this.#groupAt(cluster, slot).name ? outcome : refused("name-taken");
+      known = this.#roster.groups(cluster);
+      const request = requestOf({ kind: "describe", name: source }, "linearizable");
+      const { result } = await this.query(call, cluster, source, () => request);
+      if (result.kind !== "description")
+        return refused(result.kind === "log-gone" ? "source-gone" : "source-not-found");
+      slot = slotOfLife(result);
+      const refusal = await this.#writeAlias(call, cluster, name, slot);
+      if (refusal !== null) return { kind: "refused", refusal };
     }
   }
 
-  /** Makes `name` belong to the group of the log `source`, with an alias if it needs one. Null: it belongs there now. */
-  async #joinSource(call: Call, cluster: Cluster, name: string, source: string): Promise<Refusal | null> {
-    const query = { kind: "describe", name: source } as const;
-    const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-    const { result } = await this.query(call, cluster, source, () => request);
-    if (result.kind !== "description")
-      return { reason: result.kind === "log-gone" ? "source-gone" : "source-not-found" };
-    const slot = slotOfLife(result);
-    const groupOf = (at: number): Cluster => groupAt(this.#roster.groups(cluster) ?? [], at);
-    const isJoined = (): boolean => this.holder(cluster, name).group === groupOf(slot);
-    if (isJoined()) return null;
-    const home = groupOf(slotOf(name));
-    // A name whose alias leads away never comes back.
-    if (home === groupOf(slot)) return { reason: "name-taken" };
+  /**
+   * Lets a name lead to a slot of another group, unless the name was used or has an alias. The next attempt of the fork shows where
+   * the name leads. Returns any other refusal.
+   */
+  async #writeAlias(call: Call, cluster: Cluster, name: string, slot: number): Promise<Refusal | null> {
+    const home = this.#groupAt(cluster, slotOf(name));
+    if (home === this.#groupAt(cluster, slot)) return null;
     // The log of the aliases counts towards no tenant's limits, and its creation overtakes no command.
     await this.#router.command({ ...call, carried: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
-    const alias = {
-      kind: "document",
-      name: ALIASES_LOG,
-      key: name,
-      value: encodeAlias(slot),
-      expectedVersion: null,
-    } as const;
-    const refusal = await this.#router.command(call, home, alias).then(refusalIn, (error: unknown) => {
-      // A split has moved the name. The next attempt asks its new group.
-      if (isMoved(error)) return undefined;
+    const alias = { name: ALIASES_LOG, key: name, value: encodeAlias(slot), expectedVersion: null };
+    try {
+      const refusal = refusalIn(await this.#router.command(call, home, { kind: "document", ...alias }));
+      if (refusal === null) this.learn(cluster, name, slot);
+      return refusal?.reason === "moved" || refusal?.reason === "name-taken" ? null : refusal;
+    } catch (error) {
+      if (isProblem(error, "moved")) return null;
       throw error;
-    });
-    if (refusal === undefined) return null;
-    if (refusal !== null && refusal.reason !== "moved") return refusal;
-    this.learn(cluster, name, refusal?.slot ?? slot);
-    return isJoined() ? null : { reason: "name-taken" };
+    }
+  }
+
+  #groupAt(cluster: Cluster, slot: number): Cluster {
+    return groupAt(this.#roster.groups(cluster) ?? [], slot);
   }
 }
 
-const keyOf = ([first]: readonly Cluster[], name: string): string => `${first?.name} ${name}`;
+const keyOf = (cluster: Cluster, name: string): string => `${clusterNameOf(cluster.name)} ${name}`;
+
+const requestOf = <Q extends Query>(query: Q, consistency: QueryRequest["consistency"]): QueryRequest<Q> => ({
+  kind: "query",
+  query,
+  consistency,
+  minIndex: toIndex(0),
+});
+
+const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Refused => ({
+  kind: "refused",
+  refusal: { reason },
+});
 
 /** The group that has a slot. */
 function groupAt(groups: readonly Cluster[], slot: number): Cluster {
@@ -173,7 +225,8 @@ function groupAt(groups: readonly Cluster[], slot: number): Cluster {
   return group;
 }
 
-const isMoved = (error: unknown): boolean => error instanceof Problem && error.kind === "moved";
+const isProblem = (error: unknown, kind: Problem["kind"]): boolean =>
+  error instanceof Problem && error.kind === kind;
 
 const refusalIn = (outcome: Outcome): Refusal | null => (isRefused(outcome) ? outcome.refusal : null);
 
@@ -182,12 +235,4 @@ function aliasIn(answer: Outcome | QueryAnswer): number | null {
   if (answer.kind === "result") return answer.result.kind === "moved" ? answer.result.slot : null;
   const refusal = refusalIn(answer);
   return refusal?.reason === "moved" ? refusal.slot : null;
-}
-
-/** The name of the source, if the command begins a fork. */
-function sourceOf(command: Command): string | undefined {
-  if (command.kind === "create") return command.fork?.sourceName;
-  return command.kind === "restore" && command.step.kind === "begin"
-    ? command.step.fork?.sourceName
-    : undefined;
 }

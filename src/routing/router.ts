@@ -99,7 +99,7 @@ export class Router {
         throw nodeNotFound(cluster.name, request.to);
       // A command that timed out was never accepted. It must not get the problem of a read that timed out.
       attempts.note(answer.reason === "timeout" ? "not-leader" : answer.reason, answer.limit);
-      // If an earlier attempt may have happened, before a split, this is `outcome-unknown`. The new group could not know that.
+      // If an earlier attempt may have happened, before a split, this is `outcome-unknown`.
       if (answer.reason === "moved") throw attempts.problem();
       const next = this.#hints.failed(present, this.#order(call, present), target, answer);
       if (isFinal(answer) || attempts.isDeleted(present.members.length)) throw attempts.problem();
@@ -191,7 +191,9 @@ export class Router {
       const { cuts }: Answer = answer;
       if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
         this.#roster.learnGroups(cluster, groups ?? 1, cuts);
-      return answer;
+      // A node that lags may not know yet that a split was cancelled. Then another node must answer.
+      const isMoved = answer.kind === "failure" && answer.reason === "moved";
+      return isMoved && this.#roster.isOutdated(cluster, cuts) ? behind : answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
       this.#silent.missed(node, this.#world.now());
@@ -268,3 +270,4 @@ const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
 ]);
 
 const lost: Failure = { kind: "failure", reason: "outcome-unknown", leader: null };
+const behind: Failure = { kind: "failure", reason: "not-leader", leader: null };

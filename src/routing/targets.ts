@@ -143,10 +143,12 @@ export class Roster {
 
   /**
    * The known groups of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
-   * Null: no node of `main` has answered yet. The catalogue has the first groups of the other clusters.
+   * Null: no node of `main` has answered yet. The catalogue has the first groups of the other clusters. The list stays the same
+   * object until there is news.
    */
   groups(cluster: Cluster): readonly Cluster[] | null {
-    if (clusterNameOf(cluster.name) !== MAIN) this.learnGroups(cluster, cluster.groups);
+    if (!this.#groups.has(cluster.name) && clusterNameOf(cluster.name) !== MAIN)
+      this.learnGroups(cluster, cluster.groups);
     return this.#groups.get(cluster.name) ?? null;
   }
 
@@ -169,21 +171,31 @@ export class Roster {
     return { ...group, groups: this.groups(group)?.[0]?.groups ?? group.groups };
   }
 
+  /** Whether a node still counts a split that was cancelled. */
+  isOutdated({ name }: Cluster, cuts: readonly Cut[] = []): boolean {
+    const first = clusterNameOf(name);
+    return cuts.some(({ at, isCancelled }) => !isCancelled && this.#cancelled.has(groupNameAt(first, at)));
+  }
+
   /** A node reported how many groups its cluster had at the bootstrap, and the splits that it knows. */
   learnGroups(cluster: Cluster, count: number, cuts: readonly Cut[] = []): void {
-    const known = this.#groups.get(cluster.name);
-    if (known !== undefined && cuts.length === 0) return;
-    const before = known ?? this.#groups.get(clusterNameOf(cluster.name)) ?? groupsOf(cluster, count);
-    const byName = new Map(before.map((group) => [group.name, group]));
+    if (cuts.length === 0 && this.#groups.has(cluster.name)) return;
+    const first = clusterNameOf(cluster.name);
+    const known = this.#groups.get(first);
+    const isKnown = ({ at, isCancelled }: Cut): boolean =>
+      (isCancelled ? this.#cancelled : this.#groups).has(groupNameAt(first, at));
+    if (known !== undefined && cuts.every(isKnown)) return;
+    const byName = new Map((known ?? groupsOf(cluster, count)).map((group) => [group.name, group]));
     for (const cut of cuts) {
-      const name = groupNameAt(clusterNameOf(cluster.name), cut.at);
+      const name = groupNameAt(first, cut.at);
       if (cut.isCancelled) this.#cancelled.add(name);
       if (!byName.has(name)) byName.set(name, splitOff({ ...cluster, groups: count }, cut));
     }
     const groups = [...byName.values()]
       .filter(({ name }) => !this.#cancelled.has(name))
       .sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
-    for (const name of byName.keys()) this.#groups.set(name, groups);
+    const cancelled = [...this.#cancelled].filter((name) => clusterNameOf(name) === first);
+    for (const name of [...byName.keys(), ...cancelled]) this.#groups.set(name, groups);
   }
 
   /**

@@ -103,13 +103,27 @@ const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshn
  * group, whose answer names the groups that have split off. Then the work is done in those too. So no split can hide a log, but
  * the results of two groups may have the same log.
  */
-export async function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
-  const results = new Map<string, T>();
+export function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
+  const known = (): readonly Cluster[] => at.api.roster.groups(at.cluster) ?? [at.cluster];
+  return inEach(
+    () => known().map(({ name }) => name),
+    (name) => work({ ...at, cluster: known().find((group) => group.name === name) ?? at.cluster }),
+  );
+}
+
+/** As `inEachGroup`, for any keys of groups. `known` gives those that are known so far. */
+export async function inEach<Key, T>(
+  known: () => readonly Key[],
+  work: (group: Key) => Promise<T>,
+): Promise<readonly T[]> {
+  const results = new Map<Key, T>();
   for (;;) {
-    const groups = at.api.roster.groups(at.cluster) ?? [at.cluster];
-    const left = groups.filter(({ name }) => !results.has(name));
-    if (left.length === 0) return groups.map(({ name }) => results.get(name) as T);
-    await Promise.all(left.map(async (cluster) => results.set(cluster.name, await work({ ...at, cluster }))));
+    const groups = known();
+    // A cancelled split gives its slots back to a group that may have answered without them.
+    if ([...results.keys()].some((group) => !groups.includes(group))) results.clear();
+    const left = groups.filter((group) => !results.has(group));
+    if (left.length === 0) return groups.map((group) => results.get(group) as T);
+    await Promise.all(left.map(async (group) => results.set(group, await work(group))));
   }
 }
 

@@ -33,6 +33,8 @@ export interface Call {
   readonly place: Place | null;
   /** What all of its requests to nodes carry. */
   readonly carried?: Carried;
+  /** Set if its command may have happened in another group, before a split. */
+  readonly mayHaveHappened?: true;
 }
 
 /** Begins a call with a deadline in `timeoutMs`. */

@@ -1,6 +1,7 @@
-import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import { ALIASES_LOG, GROUPS_LOG, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../log/slot.ts";
 import { type Cut, mayBeStep, NEVER, type Split, STEP_PREFIX, splitsIn } from "../../log/splits.ts";
+import { sourceOf } from "../../log/state.ts";
 import type { LogId } from "../../log/types.ts";
 import type { Identity } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -119,9 +120,7 @@ export class Splits {
     );
     if (isForeign(request, slots))
       return unsure && !isForeign(request, this.#before(unsure)) ? "not-leader" : "moved";
-    const isAboutAll =
-      request.kind === "query" && !("name" in request.query) && request.query.kind !== "pull";
-    return unsure && isAboutAll ? "not-leader" : null;
+    return unsure && needsAllSlots(request) ? "not-leader" : null;
   }
 
   /** The slots of the group before one of its own splits. */
@@ -171,6 +170,18 @@ export class Splits {
       return isNeeded;
     };
   }
+}
+
+/**
+ * Whether a request can go wrong if its group does not know which slots it has. The source of a fork may have any slot. Limits and
+ * the log of the subscriptions must reach every group, and their writers begin with a `create`.
+ */
+function needsAllSlots(request: Request): boolean {
+  if (request.kind === "query") return !("name" in request.query) && request.query.kind !== "pull";
+  if (request.kind !== "command") return false;
+  const { command } = request;
+  const isForAll = command.kind === "create" && [SUBSCRIPTIONS_LOG, TENANTS_LOG].includes(command.name);
+  return isForAll || sourceOf(command) !== undefined;
 }
 
 /** Whether a request names a slot outside of `slots`. */

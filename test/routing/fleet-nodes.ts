@@ -1,0 +1,123 @@
+import { expect } from "vitest";
+import { slotOf } from "../../src/log/slot.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import type { AskOptions, Nodes, World } from "../../src/routing/world.ts";
+import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
+import type { Answer, NodeAddress, Query, Reply, Request } from "../../src/transport/protocol.ts";
+import { TransportError } from "../../src/transport/transport-error.ts";
+import { Harness } from "../api/harness.ts";
+import { answersOf } from "../node/fake-host.ts";
+import { Fleet } from "../node/fleet.ts";
+import { options } from "../node/leader.ts";
+
+/** Something that happens once: just before the first matching call arrives, or while its answer is on the way. */
+interface Event {
+  readonly when: "before" | "after";
+  readonly matches: (request: Request, group: string) => boolean;
+  /** If it throws `TransportError`, the call or its answer is lost. */
+  readonly happen: () => unknown;
+}
+
+/** The nodes of a `Fleet`, as a Worker reaches them. They split and recover as the deployed ones do. */
+export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare"> {
+  readonly fleet = new Fleet({ ...options, sleepAfterMs: 200 });
+  /** Nodes ("main/2") that nothing reaches. */
+  readonly down = new Set<string>();
+  /** Groups whose nodes tell the Worker that they have no leader. */
+  readonly leaderless = new Set<string>();
+  readonly asked: Request[] = [];
+  readonly events: Event[] = [];
+  readonly world: World = {
+    nodes: () => this as unknown as Nodes,
+    now: () => this.fleet.host("main/1").now(),
+    random: () => 0.5,
+    sleep: async (ms) => this.fleet.pass(ms),
+  };
+
+  constructor() {
+    this.fleet.passes = (from, to) => !this.down.has(from) && !this.down.has(to);
+  }
+
+  /** The API in a new isolate, on the clock of the nodes. */
+  isolate(): Harness {
+    const { now } = this.world;
+    const clock = { get: now, set: (at: number) => this.fleet.pass(at - now()) };
+    return Object.defineProperties(new Harness(), { nodes: { value: this }, now: clock });
+  }
+
+  async ask<R extends Request>(to: NodeAddress, request: R, asked: AskOptions): Promise<Reply<AnswerOf<R>>> {
+    this.asked.push(request);
+    await this.#happen("before", request, to.cluster);
+    const node = this.#reach(to);
+    const answers: Answer[] = this.leaderless.has(to.cluster)
+      ? [{ kind: "failure", reason: "not-leader", leader: null }]
+      : answersOf(node, request, asked.timeoutMs, asked.mayHandOn);
+    this.fleet.until(() => answers.length > 0);
+    const members = node.membersAfter({ index: asked.knownIndex, recoveryTerm: asked.knownRecoveryTerm });
+    await this.#happen("after", request, to.cluster);
+    return { answer: answerTo(request, answers[0] as Answer), members, groups: undefined };
+  }
+
+  async status(to: NodeAddress) {
+    return this.#reach(to).status();
+  }
+
+  async prepare(...[to, identity]: Parameters<Nodes["prepare"]>): Promise<boolean> {
+    return this.#reach(to).prepare(identity);
+  }
+
+  /** Splits a group, and waits until the step `split` is in the log of its leader. */
+  beginSplit(group = "main"): void {
+    // A new group must first wake up, and delete the logs of the old one.
+    this.fleet.ask(`${group}/1`, { kind: "read-index" });
+    this.fleet.until(() => this.stepAt(`${group}/1`) === undefined);
+    expect(this.fleet.ask(`${group}/1`, { kind: "split" })).toMatchObject({ kind: "split" });
+    this.fleet.until(() => this.stepAt(`${group}/1`) === "founding");
+  }
+
+  /** Splits a group, and waits until it has deleted the logs of the new group. */
+  split(group = "main"): void {
+    this.beginSplit(group);
+    this.fleet.until(() => this.stepAt(`${group}/1`) === undefined);
+  }
+
+  stepAt(node: string) {
+    return this.fleet.node(node).status()?.split?.step;
+  }
+
+  /** Nodes 1 and 2 of a group are lost for good, and node 3 notices that. */
+  loseMajority(group = "main"): void {
+    this.down.add(`${group}/1`).add(`${group}/2`);
+    this.fleet.ask(`${group}/3`, { kind: "read-index" });
+    this.fleet.pass(3_000);
+  }
+
+  /** Asks a node behind the Worker's back. */
+  query(node: string, query: Query): Answer {
+    return this.fleet.ask(node, { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) });
+  }
+
+  #reach({ cluster, id }: NodeAddress) {
+    if (this.down.has(`${cluster}/${id}`)) throw new TransportError("down");
+    return this.fleet.node(`${cluster}/${id}`);
+  }
+
+  #happen(when: Event["when"], request: Request, group: string): unknown {
+    const at = this.events.findIndex((event) => event.when === when && event.matches(request, group));
+    return at < 0 ? null : this.events.splice(at, 1)[0]?.happen();
+  }
+}
+
+/** The names with a prefix whose slots are in one quarter of all slots, from 0. */
+export const namesIn = (quarter: number, prefix = "log-"): readonly string[] =>
+  Array.from({ length: 60 }, (_, at) => prefix + at).filter((name) => slotOf(name) >> 14 === quarter);
+
+export const isCommand =
+  (kind: string) =>
+  (request: Request): boolean =>
+    request.kind === "command" && request.command.kind === kind;
+
+export const isQuery =
+  (kind: string) =>
+  (request: Request): boolean =>
+    request.kind === "query" && request.query.kind === kind;
