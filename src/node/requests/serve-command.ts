@@ -4,7 +4,7 @@ import type { Proposal } from "../../log/decision.ts";
 import type { Quota } from "../../log/documents.ts";
 import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
 import { formatOf } from "../../log/format-of.ts";
-import { SUBSCRIPTION_PREFIX } from "../../log/limits.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import { isRefused, type Outcome } from "../../log/outcome.ts";
 import type { Command } from "../../log/types.ts";
 import { lowered } from "../../soft-invariant.ts";
@@ -112,6 +112,7 @@ function propose(
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
   if (entry.kind === "document" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
     parts.notifier.documented(index, entry.value === null);
+  if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) parts.notifier.marked(index);
   const whole = outcome(index, term);
   for (const { caller, of } of shares) {
     if (isAppend) parts.placement.appended(caller.near, parts.now());

@@ -1,4 +1,5 @@
 import { Problem } from "../../http/problem.ts";
+import { groupsMax } from "../../log/slot.ts";
 import type { ResultOf } from "../../transport/answers.ts";
 import type { Query } from "../../transport/protocol.ts";
 import type { Backing } from "./store.ts";
@@ -16,14 +17,22 @@ interface Silence {
 export class GroupReader {
   readonly #backing: Backing;
   readonly #silences = new Map<number, Silence>();
+  /** The groups that have answered. The first group has answered when the subscriptions were read. */
+  readonly #heard = new Set([0]);
 
   constructor(backing: Backing) {
     this.#backing = backing;
   }
 
   /** See `Backing.groups`. */
-  get groups(): number {
+  get groups(): readonly number[] {
     return this.#backing.groups;
+  }
+
+  /** How many groups a look must be ready for. A group that has not answered yet may name many more. */
+  get groupsAtMost(): number {
+    const { groups } = this;
+    return groups.every((group) => this.#heard.has(group)) ? groups.length : groupsMax;
   }
 
   /** Returns the problem if a later group can't answer. Throws the problems of the first group: nothing works without it. */
@@ -34,7 +43,9 @@ export class GroupReader {
       return silence.problem;
     }
     try {
-      return await this.#backing.query(query, group);
+      const result = await this.#backing.query(query, group);
+      this.#heard.add(group);
+      return result;
     } catch (error) {
       if (group === 0 || !(error instanceof Problem) || error.kind === "cluster-deleted") throw error;
       if (!this.#silences.has(group)) void this.#probe(group, { problem: error, isNeeded: true });

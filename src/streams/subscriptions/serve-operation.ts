@@ -9,7 +9,7 @@ import type { ackOutput, claimOutput } from "./output.ts";
 import { notFound, Refusal } from "./refusal.ts";
 import { type Registry, type Step, untilWritten } from "./registry.ts";
 import { type Link, newWakeId, type Subscription } from "./state.ts";
-import { Store } from "./store.ts";
+import type { Store } from "./store.ts";
 import { assertToken, mintToken } from "./tokens.ts";
 import { currentStreams, subscriptionOf } from "./view.ts";
 import { isStopped } from "./wake-transitions.ts";
@@ -23,9 +23,11 @@ const noContent = (): OperationReply => ({ status: 204, body: null });
 /** Carries out the requests of those who own subscriptions (Durable Streams §6), and of their workers (§7). */
 export class Operations {
   readonly #registry: Registry;
+  readonly #store: Store;
   readonly #parts: WorkParts;
 
-  constructor(registry: Registry, parts: WorkParts) {
+  constructor(registry: Registry, store: Store, parts: WorkParts) {
+    this.#store = store;
     this.#registry = registry;
     this.#parts = parts;
   }
@@ -88,8 +90,8 @@ export class Operations {
     const { id, prefix, limits, configuration, streamRoot } = creation;
     const quotas = await this.#quotasOf(creation);
     this.#assertRoom(creation, quotas);
-    await this.#markGroups(prefix);
     const links = await this.#firstLinks(creation);
+    await this.#markGroups(prefix);
     this.#assertFits(creation, links);
     // Other creations may have taken the room meanwhile.
     this.#assertRoom(creation, quotas);
@@ -103,14 +105,12 @@ export class Operations {
     return subscription;
   }
 
-  /** Makes all groups report their changes. That comes first, so no crash can leave a subscription that misses a group. */
+  /** Makes all groups report their changes. That comes before the write, so no crash can leave a subscription that misses a group. */
   #markGroups(tenant: string): Promise<void> {
     const { backing, pace } = this.#parts;
-    if (backing.groups > 1) pace.charge(tenant, (backing.groups - 1) * costMs.request);
-    // If there are subscriptions already, a forced recovery has lost the marker. The group has reported nothing since.
-    return Store.markGroups(backing, () => {
-      for (const { id } of this.#registry.all()) this.#lookSoon(id);
-    });
+    const { length } = backing.groups;
+    if (length > 1) pace.charge(tenant, (length - 1) * costMs.request);
+    return this.#store.markGroups();
   }
 
   async #quotasOf({ prefix, limits }: Creation): Promise<readonly Quota[]> {

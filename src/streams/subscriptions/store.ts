@@ -1,13 +1,14 @@
 import { Problem } from "../../http/problem.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import type { OutcomeOf } from "../../log/outcome.ts";
+import { firstSlotOf } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import type { Command, DocumentCommand } from "../../log/types.ts";
 import type { Document } from "../../log/view.ts";
 import { toIndex } from "../../raft/types.ts";
 import { outcomeUnknown } from "../../routing/attempts.ts";
 import type { Cluster } from "../../routing/cluster.ts";
-import type { Api, Visit } from "../../routing/visit.ts";
+import { type Api, inEach, type Visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import type { ResultOf } from "../../transport/answers.ts";
 import type { Carried, Query } from "../../transport/protocol.ts";
@@ -25,31 +26,28 @@ const pageMax = 16;
 /** How often a write is tried again if its answer was lost. */
 const againMax = 3;
 
-/** The marker of a later group: a document whose key is that of a subscription without an id. */
-const marker = { key: SUBSCRIPTION_PREFIX, value: Uint8Array.of(1), expectedVersion: 0 } as const;
-
 /** The subscriptions of one cluster, as replicated documents in its first group. */
 export class Store {
   readonly #backing: Backing;
-  readonly #group: number;
+  /** Whether an answer of the first group has shown the log. That answer has also named the groups that may lack it. */
+  #hasLog = false;
 
-  constructor(backing: Backing, group = 0) {
+  constructor(backing: Backing) {
     this.#backing = backing;
-    this.#group = group;
   }
 
   /**
-   * Stores a marker in each later group that has none. A leader reports changes only if its own group has a subscription or a
-   * marker (`Notifier`). Markers are never removed: a late removal could silence a group for a new subscription. `onMarked` is
-   * called for each new marker. Throws as `put`.
+   * Creates the log of the subscriptions in each group that has none. The leader of a later group reports changes only if its group
+   * has that log (`Notifier`). A group that is split off afterwards inherits the log, so the first group needs it too. The log is
+   * never removed: a late removal could silence a group for a new subscription. Throws the problems of `Router`.
    */
-  static async markGroups(backing: Backing, onMarked: () => void): Promise<void> {
-    const stores = Array.from({ length: backing.groups - 1 }, (_, at) => new Store(backing, at + 1));
-    await Promise.all(
-      stores.map(async (store) => {
-        if ((await store.#put({ kind: "document", name: SUBSCRIPTIONS_LOG, ...marker })) !== null) onMarked();
-      }),
+  async markGroups(): Promise<void> {
+    const mark = (group: number) => this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, group);
+    await inEach(
+      () => this.#backing.groups,
+      async (group) => (group === 0 && this.#hasLog ? null : mark(group)),
     );
+    this.#hasLog = true;
   }
 
   async get(id: string): Promise<Stored | null> {
@@ -75,10 +73,7 @@ export class Store {
   async put(id: string, subscription: Subscription | null, expectedVersion: number): Promise<number | null> {
     const value = subscription && encodeSubscription(subscription);
     const key = keyOf(id);
-    return this.#put({ kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion });
-  }
-
-  async #put(command: DocumentCommand): Promise<number | null> {
+    const command = { kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
     const outcome = await this.#write(command);
     return outcome === "unknown" ? this.#putAgain(command) : versionIn(outcome);
   }
@@ -102,9 +97,9 @@ export class Store {
     throw outcomeUnknown();
   }
 
-  /** Sends a write. The log is created with its first document. */
+  /** Sends a write. The log is created if it is missing. */
   async #write(command: DocumentCommand): Promise<OutcomeOf<DocumentCommand> | "unknown"> {
-    const send = <C extends Command>(sent: C) => this.#backing.command(sent, undefined, this.#group);
+    const send = <C extends Command>(sent: C) => this.#backing.command(sent);
     try {
       const outcome = await send(command);
       const reason = outcome.kind === "refused" ? outcome.refusal.reason : null;
@@ -132,7 +127,8 @@ export class Store {
 
   async #page(prefix: string, after: string | null, limit: number): Promise<readonly Document[]> {
     const query = { kind: "documents", name: SUBSCRIPTIONS_LOG, prefix, after, limit } as const;
-    const result = await this.#backing.query(query, this.#group);
+    const result = await this.#backing.query(query);
+    this.#hasLog = result.kind === "documents";
     return result.kind === "documents" ? result.documents : [];
   }
 }
@@ -154,10 +150,10 @@ function isEqual(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }
 
-/** One cluster, for its subscriptions. Its groups are numbered from 0, in the order of their slots. */
+/** One cluster, for its subscriptions. The number of a group is its first slot, which no split changes. */
 export interface Backing {
-  /** How many groups there are. It may be read once a query was answered. */
-  readonly groups: number;
+  /** The groups that are known so far, in order. Each answer may name more. It may be read once a query was answered. */
+  readonly groups: readonly number[];
   /**
    * Sends a command to the group of its log; for a system log, to `group`. `carried` names the tenant whose share and limits apply
    * to the command. Throws the problems of `Router`.
@@ -169,19 +165,23 @@ export interface Backing {
 
 /** The cluster with this name. `begin` makes a new `Call` for each request. */
 export function backingOf(api: Api, name: string, begin: () => Call): Backing {
-  let groups: readonly Cluster[] | null = null;
+  let first: Cluster | null = null;
+  const known = (): readonly Cluster[] => {
+    const groups = first && api.roster.groups(first);
+    // A guess would make the streams of the other groups look deleted.
+    if (groups === null) throw new Error(`the groups of the cluster ${name} are not known yet`);
+    return groups;
+  };
   const visit = async (group: number): Promise<Visit> => {
     const call = begin();
-    const first = await api.directory.resolve(call, name);
-    const cluster = group === 0 ? first : groups?.[group];
-    if (cluster === undefined) throw new Error(`the cluster ${name} has no group number ${group}`);
+    first = await api.directory.resolve(call, name);
+    const cluster = group === 0 ? first : known().find((one) => firstSlotOf(one.name) === group);
+    if (cluster === undefined) throw new Problem("no-leader", "A split was cancelled meanwhile.");
     return { api, call, cluster };
   };
   return {
     get groups() {
-      // A guess would make the streams of the other groups look deleted.
-      if (groups === null) throw new Error(`the groups of the cluster ${name} are not known yet`);
-      return groups.length;
+      return known().map((group) => firstSlotOf(group.name));
     },
     async command<C extends Command>(command: C, carried?: Carried, group = 0) {
       const { call, cluster } = await visit(group);
@@ -190,9 +190,7 @@ export function backingOf(api: Api, name: string, begin: () => Call): Backing {
     async query<Q extends Query>(query: Q, group = 0) {
       const { call, cluster } = await visit(group);
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-      const { result } = await api.router.query(call, cluster, () => request);
-      groups ??= api.roster.groups(cluster);
-      return result;
+      return (await api.router.query(call, cluster, () => request)).result;
     },
   };
 }

@@ -1,5 +1,6 @@
 import { Problem } from "../../http/problem.ts";
-import { SLOTS, slotOf } from "../../log/slot.ts";
+import { slotOf } from "../../log/slot.ts";
+import { inEach } from "../../routing/visit.ts";
 import { costMs, type Pace, resultCostMs } from "../../transport/pace.ts";
 import type { Names } from "../../transport/protocol.ts";
 import { literalPrefix } from "./configuration.ts";
@@ -43,19 +44,25 @@ export class StreamLookup {
     return ends;
   }
 
-  /** Asks the group of each name. A fork lives with its source, so then the other groups are asked for the missing names. */
+  /**
+   * Asks the group of each name. A fork lives with its source, and a split may have moved any stream. So then the other groups are
+   * asked for the missing names, also the groups that the answers have named.
+   */
   async #ends(tenant: string, paths: readonly string[]): Promise<Pick<Look, "ends" | "gap">> {
     const { groups } = this.#reader;
     const ends = new Map<string, StreamEnds>();
-    const homes = paths.map((path) => (groups === 1 ? 0 : Math.floor((slotOf(path) * groups) / SLOTS)));
-    const askFor = (isAsked: (path: string, isHome: boolean) => boolean) =>
-      this.#inEachGroup((group) => {
-        const names = paths.filter((path, at) => isAsked(path, homes[at] === group));
-        return this.#addEnds(tenant, names, group, ends);
-      });
-    const atHome = await askFor((_, isHome) => isHome);
-    if (groups === 1) return { ends };
-    const elsewhere = await askFor((path, isHome) => !isHome && !ends.has(path));
+    const homeOf = (slot: number) => groups.findLast((group) => group <= slot);
+    const homes = paths.map((path) => (groups.length === 1 ? 0 : homeOf(slotOf(path))));
+    const atHome = await this.#inEachGroup((group) => {
+      const names = paths.filter((_, at) => homes[at] === group);
+      return this.#addEnds(tenant, names, group, ends);
+    });
+    const elsewhere = await this.#inEachGroup((group) => {
+      // After a cancelled split, a group may have a stream that it did not have when it was asked.
+      const isCancelled = groups.some((one) => !this.#reader.groups.includes(one));
+      const names = paths.filter((path, at) => !ends.has(path) && (isCancelled || homes[at] !== group));
+      return this.#addEnds(tenant, names, group, ends);
+    });
     const problem = atHome ?? elsewhere;
     const missing = new Set(paths.filter((path) => !ends.has(path)));
     return { ends, gap: problem && missing.size > 0 ? { paths: missing, problem } : undefined };
@@ -100,13 +107,12 @@ export class StreamLookup {
         after = result.names.at(-1) ?? null;
       }
     });
-    return { paths: paths.sort(), problem };
+    // A stream that a split has just moved may be in two lists.
+    return { paths: [...new Set(paths)].sort(), problem };
   }
 
   async #inEachGroup(work: (group: number) => Failed): Failed {
-    const problems = await Promise.all(
-      Array.from({ length: this.#reader.groups }, (_, group) => work(group)),
-    );
+    const problems = await inEach(() => this.#reader.groups, work);
     return problems.find((problem) => problem !== undefined);
   }
 

@@ -52,7 +52,7 @@ const againMs = 1_000;
  * moment without harm, because the state is replicated, and all due work follows from the state alone.
  */
 export class Subscriptions {
-  readonly #backing: Backing;
+  readonly #reader: GroupReader;
   readonly #around: RegistryParts;
   readonly #registry: Registry;
   readonly #checked: Checked;
@@ -79,18 +79,18 @@ export class Subscriptions {
     const parts = { share, now: () => around.now(), after: byTimer, seesAll: () => false };
     this.#pace = new Pace(parts);
     this.#operationPace = new Pace(parts);
-    this.#backing = backing;
+    this.#reader = new GroupReader(backing);
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
-    this.#registry = new Registry(new Store(backing), around, this.#pace, this.#checked);
+    const store = new Store(backing);
+    this.#registry = new Registry(store, around, this.#pace, this.#checked);
     this.#changes = new Changes(this.#registry, around);
-    const reader = new GroupReader(backing);
     const partsOf = (pace: Pace): WorkParts => {
-      const streams = new StreamLookup(reader, pace, this.#registry);
+      const streams = new StreamLookup(this.#reader, pace, this.#registry);
       return { backing, streams, keys: this.#keys, pace, around };
     };
-    this.#operations = new Operations(this.#registry, partsOf(this.#operationPace));
+    this.#operations = new Operations(this.#registry, store, partsOf(this.#operationPace));
     this.#deliveries = new Deliveries(this.#registry, partsOf(this.#pace));
   }
 
@@ -223,7 +223,7 @@ export class Subscriptions {
     const now = this.#around.now();
     const due = this.#registry.all().filter((known) => (known.nextAt() ?? Number.POSITIVE_INFINITY) <= now);
     const taken = new Set<KnownSubscription>();
-    const takenMax = Math.min(settledMax, groupLooksMax / this.#backing.groups);
+    const takenMax = Math.min(settledMax, Math.floor(groupLooksMax / this.#reader.groupsAtMost));
     for (const known of due.sort((a, b) => a.rank - b.rank)) {
       if (taken.size === takenMax) break;
       if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#pace.waitMs(known.tenant) > 0)

@@ -137,10 +137,14 @@ describe("an object that is lost in the middle of a change", () => {
     stage.backing.mishaps.push("no-leader");
     await expect(stage.put("other", { ...pull, pattern: "others/*" })).rejects.toThrow();
     stage.alarmAt = null;
-    stage.backing.mishaps.push(async () => {
-      await stage.append("events/a");
-      stage.evict();
-    });
+    // The first command creates the log of the subscriptions.
+    stage.backing.mishaps.push(
+      async () => {},
+      async () => {
+        await stage.append("events/a");
+        stage.evict();
+      },
+    );
     await stage.put("sub", pull);
     stage.evict();
     await stage.pass(60_000);

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Env } from "../../../src/http/env.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../../src/log/limits.ts";
+import { SUBSCRIPTIONS_LOG } from "../../../src/log/limits.ts";
 import { SLOTS, slotOf } from "../../../src/log/slot.ts";
 import { createApi } from "../../../src/routing/visit.ts";
 import { formatOffset } from "../../../src/streams/headers.ts";
@@ -68,11 +68,10 @@ const untilWoken = (generation: number) =>
     expect(await stage.stored("sub")).toMatchObject({ generation, wake: { isDelivered: true } }),
   );
 
-/** Whether the leader of a group would find a reason to report changes. */
-async function isMarked(group: number): Promise<boolean> {
-  const range = { prefix: SUBSCRIPTION_PREFIX, after: null, limit: 1 };
-  const result = await stage.backing.query({ kind: "documents", name: SUBSCRIPTIONS_LOG, ...range }, group);
-  return result.kind === "documents" && result.documents.length > 0;
+/** Whether a group has the log that makes a later group report its changes. */
+async function isMarked(place: number): Promise<boolean> {
+  const query = { kind: "describe", name: SUBSCRIPTIONS_LOG } as const;
+  return (await stage.backing.query(query, (place * SLOTS) / groups.length)).kind === "description";
 }
 
 test("a pattern finds the streams of all groups, and the wake goes to the group of its stream", async () => {
@@ -83,30 +82,25 @@ test("a pattern finds the streams of all groups, and the wake goes to the group 
   expect(pendingIn(await claim())).toEqual([a, b, c, d].sort());
 });
 
-test("no subscription is stored until all later groups have a marker", async () => {
+test("no subscription is stored until all groups have the log of the subscriptions", async () => {
   nodes.leaders.set("main~c", null);
   const explicit = { type: "pull-wake", streams: [a], wake_stream: wakeStream };
   await stage.create(a);
   await expect(stage.put("sub", explicit)).rejects.toMatchObject({ kind: "no-leader" });
-  expect(await isMarked(0)).toBe(false);
+  await expect(stage.stored("sub")).rejects.toThrow("there is no subscription");
   nodes.leaders.set("main~c", 1);
-  nodes.faults.set("main~c/1", [undefined, undefined, "lost-after"]);
+  nodes.faults.set("main~c/1", ["lost-after"]);
   stage.evict();
   expect((await stage.put("sub", explicit)).status).toBe(201);
-  expect(await Promise.all([1, 2, 3].map(isMarked))).toEqual([true, true, true]);
+  expect(await Promise.all([0, 1, 2, 3].map(isMarked))).toEqual([true, true, true, true]);
 });
 
-test("a new subscription restores a marker that a forced recovery has lost, and unreported records then wake", async () => {
+test("a new subscription marks a group again after a forced recovery", async () => {
   await stage.put("sub", pull);
-  await stage.pass(60_000);
   nodes.loseEntries("main~c");
-  await stage.appendSilently(d);
   expect(await isMarked(3)).toBe(false);
-  await stage.put("other", { ...pull, pattern: "nothing/*" });
-  await stage.operate({ kind: "delete", id: "other" });
+  await stage.put("other", pull);
   expect(await isMarked(3)).toBe(true);
-  await stage.pass(5_000);
-  expect(await stage.stored("sub")).toMatchObject({ generation: 1, wake: { stream: d } });
 });
 
 test("other groups are asked only for a missing name, and so a fork is found beside its source", async () => {
