@@ -5,7 +5,7 @@ import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../log/documents.ts";
 import { TENANTS_LOG } from "../../log/limits.ts";
-import { groupIdOf } from "../../log/slot.ts";
+import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import {
@@ -19,7 +19,7 @@ import {
   type Visit,
 } from "../../routing/visit.ts";
 import { ownersIn } from "../../transport/deliverer.ts";
-import type { UsageQuery } from "../../transport/protocol.ts";
+import type { Answer, QueryAnswer, UsagePart, UsageQuery } from "../../transport/protocol.ts";
 import type { TenantMeasures } from "../../transport/status.ts";
 import { countGroups, surveyGroups } from "./surveys.ts";
 
@@ -137,8 +137,7 @@ async function storeLimits(at: Visit, key: string, value: Uint8Array): Promise<v
   if (at.cluster.groups > 1) await countGroups(at);
   const results = await inEachGroup(at, async (group) => {
     try {
-      await carryOut(group, createCommand(TENANTS_LOG));
-      await carryOut(group, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+      await storeIn(group, key, value);
       return [];
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
@@ -154,6 +153,26 @@ async function storeLimits(at: Visit, key: string, value: Uint8Array): Promise<v
   const ids = failed.map(({ id }) => id).join(", ");
   const detail = `${problem.message} These groups may still have the old limits: ${ids}. Send the same request again.`;
   throw new Problem(kind, detail, problem.options);
+}
+
+async function storeIn(group: Visit, key: string, value: Uint8Array): Promise<void> {
+  await carryOut(group, createCommand(TENANTS_LOG));
+  try {
+    await carryOut(group, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+  } catch (error) {
+    if (!(error instanceof Problem && error.kind === "overtaken" && group.cluster.isSplitOff)) throw error;
+    // The newer change may be this one: a group inherits what was stored just before its split.
+    const { stored } = await storedIn(group, key, newest);
+    if (String(stored) !== String(value)) throw error;
+  }
+}
+
+/** The encoded limits of exactly this prefix in the visit's group, and the index as of which they are true. */
+async function storedIn(group: Visit, prefix: string, fresh: Freshness) {
+  const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
+  const { result, index } = await ask(group, first, fresh);
+  const [document] = result.kind === "documents" ? result.documents : [];
+  return { stored: document?.key === prefix ? document.value : null, index };
 }
 
 /** What the objects of a cluster have seen of its tenants. */
@@ -197,7 +216,7 @@ type Holdings = Omit<TenantOutput, "subscriptions" | "activity">;
 
 /**
  * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough
- * for one call for each tenant of a page in each of 16 groups.
+ * for one call for each tenant of a page in each of 16 groups. Only the first call to a group is made even beyond this number.
  */
 const partsMax = 400;
 
@@ -208,32 +227,41 @@ export function holdingsOf(at: Visit, prefixes: readonly string[], fresh: Freshn
 
 /** The limits are those of the first group: all groups have the same. */
 async function counted(at: Visit, prefix: string, parts: number, fresh: Freshness): Promise<Holdings> {
-  const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
-  const { result, index } = await ask(at, first, fresh);
-  const [document] = result.kind === "documents" ? result.documents : [];
-  const { appendsPerSecond, ...others } = document?.key === prefix ? decodeLimits(document.value) : noLimits;
+  const { stored, index } = await storedIn(at, prefix, fresh);
+  const { appendsPerSecond, ...others } = stored === null ? noLimits : decodeLimits(stored);
   const limits = { appends_per_second: appendsPerSecond, ...others };
-  const share = Math.floor(parts / (at.api.roster.groups(at.cluster)?.length ?? at.cluster.groups));
+  const calls = { left: Math.floor(parts) };
   // An index means something only in its own group.
-  const used = await inEachGroup(at, (group) =>
-    usedIn(group, prefix, share, group.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),
+  const once = await inEachGroup(at, (group) =>
+    usedIn(group, prefix, calls, group.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),
+  );
+  // A group that has split since its count began has also counted logs of the next group.
+  const used = await Promise.all(
+    once.map((one, place) => {
+      const next = once[place + 1]?.group.cluster;
+      const hasSplit = next?.isSplitOff && !one.cuts?.some((cut) => cut.at === firstSlotOf(next.name));
+      return hasSplit ? usedIn(one.group, prefix, calls, fresh) : one;
+    }),
   );
   const sum = (name: "logs" | "bytes"): number => used.reduce((total, one) => total + one[name], 0);
   const complete = used.every((one) => one.complete);
   return { prefix, limits, logs: sum("logs"), bytes: sum("bytes"), complete };
 }
 
-/** What the logs with a prefix hold in one group, counted in at most `parts` calls. */
-async function usedIn(group: Visit, prefix: string, parts: number, first: Freshness) {
+/** What the logs with a prefix hold in one group, and the splits that came before. All groups share the `calls` that are left. */
+async function usedIn(group: Visit, prefix: string, calls: { left: number }, first: Freshness) {
   let [logs, bytes, fresh] = [0, 0, first];
   let after: string | null = "";
-  for (let part = 0; part < parts && after !== null; part += 1) {
+  let cuts: Answer["cuts"];
+  do {
+    calls.left -= 1;
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const { result: usage, index } = await askGroup(group, query, fresh);
-    logs += usage.logs;
-    bytes += usage.bytes;
-    after = usage.next;
-    if (fresh.consistency !== "local") fresh = notOlderThan(index);
-  }
-  return { logs, bytes, complete: after === null };
+    const answer: QueryAnswer<UsagePart> & Pick<Answer, "cuts"> = await askGroup(group, query, fresh);
+    if (after === "") cuts = answer.cuts;
+    logs += answer.result.logs;
+    bytes += answer.result.bytes;
+    after = answer.result.next;
+    if (fresh.consistency !== "local") fresh = notOlderThan(answer.index);
+  } while (after !== null && calls.left > 0);
+  return { group, cuts, logs, bytes, complete: after === null };
 }

@@ -198,7 +198,7 @@ describe("a tenant", () => {
     };
     api.nodes.asked.length = 0;
     const { json } = await api.sibling().send("GET", `${cluster}/tenants`);
-    expect(json.tenants).toMatchObject(Array(20).fill({ logs: 16, complete: false }));
+    expect(json.tenants).toMatchObject(Array(20).fill({ logs: 20, complete: false }));
     expect(api.nodes.asked.length).toBeLessThan(450);
   });
 });
