@@ -11,6 +11,7 @@ import { nodeNotFound } from "../../routing/refusal.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { Failure, NodeAddress, RecoverRefused } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { copyShared } from "./shared-logs.ts";
 import { reachGroup } from "./surveys.ts";
 
 /** During a change of members, a cluster has both its old and its new members. */
@@ -69,6 +70,7 @@ export const recoverMember = route({
     if (answer.kind === "failure") throw failureProblem(node, answer);
     if (answer.kind === "recover-refused") throw refusalProblem(answer);
     await leaveSigns(at.call.nodes, at.api.roster.exact(at.cluster), answer);
+    await copyShared(at);
     return c.json({ configuration: configurationOf(answer) });
   },
 });
