@@ -1,0 +1,234 @@
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { createCommand } from "../../src/log/state.ts";
+import { TransportError } from "../../src/transport/transport-error.ts";
+import { type Harness, problem } from "../api/harness.ts";
+import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
+
+const [low = "", otherLow = ""] = namesIn(0);
+const [middle = ""] = namesIn(1);
+const [upper = ""] = namesIn(2);
+const [high = "", otherHigh = ""] = namesIn(3);
+const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
+
+let nodes: FleetNodes;
+let api: Harness;
+
+const put = (name: string) => api.send("PUT", `/v1/logs/${name}`);
+const fork = (name: string, source: string) => api.sendJson("PUT", `/v1/logs/${name}`, { fork: { source } });
+const dataOf = async (name: string) =>
+  (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
+const recover = (group = "0") =>
+  api.sendJson("POST", `/v1/clusters/main/members/3/recover?group=${group}`, {
+    lost: [1, 2],
+    accept_data_loss: true,
+  });
+
+/** The first group splits, and another request of the same isolate learns of it. */
+async function splitInSight(): Promise<void> {
+  nodes.split();
+  await api.read(low);
+}
+
+beforeEach(async () => {
+  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
+  nodes = new FleetNodes();
+  api = nodes.isolate();
+  for (const name of [low, high]) {
+    await put(name);
+    await api.appendRecords(name, { data: name });
+  }
+});
+
+describe("a request that meets a split", () => {
+  test("finds its log and a fork of it through a chain of groups", async () => {
+    await fork(otherLow, high);
+    nodes.split();
+    nodes.split("main~8");
+    expect((await api.appendRecords(otherLow, { data: "own" })).status).toBe(200);
+    expect([await dataOf(high), await dataOf(otherLow)]).toEqual([[high], [high, "own"]]);
+  });
+
+  test("lists each log once", async () => {
+    nodes.events.push({ when: "after", matches: isQuery("logs"), happen: splitInSight });
+    const names = [low, high].sort().map((name) => ({ name }));
+    for (const isolate of [api, nodes.isolate()])
+      expect((await isolate.send("GET", "/v1/logs")).json.logs).toMatchObject(names);
+  });
+
+  describe("after its answer was lost", () => {
+    const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
+    const body = JSON.stringify({ records: [{ data: "once" }] });
+
+    beforeEach(() => {
+      const happen = (): void => {
+        nodes.split();
+        throw new TransportError("lost");
+      };
+      nodes.events.push({ when: "after", matches: isCommand("append"), happen });
+    });
+
+    test("learns from the new group that its batch is stored", async () => {
+      expect(await api.append(high, body, producer)).toMatchObject({ json: { duplicate: true, start: 1 } });
+      expect(await dataOf(high)).toEqual([high, "once"]);
+    });
+
+    test("is not sent again without a producer", async () => {
+      expect((await api.append(high, body)).json.type).toBe("/problems/outcome-unknown");
+      expect(await dataOf(high)).toEqual([high, "once"]);
+    });
+
+    test("is not told that nothing happened if the new group has no leader", async () => {
+      nodes.leaderless.add("main~8");
+      expect((await api.append(high, body, producer)).json.type).toBe("/problems/outcome-unknown");
+    });
+  });
+});
+
+describe("a fork", () => {
+  const isAlias = isCommand("document");
+
+  test.each([
+    ["its name moves before the alias is written", middle, high, "main", isAlias],
+    ["its source moves before the alias is written", otherLow, high, "main~8", isAlias],
+    ["its source moves before it is looked up", upper, low, "main", isQuery("describe")],
+  ])("is made if %s", async (_, name, source, group, matches) => {
+    nodes.split();
+    nodes.events.push({ when: "before", matches, happen: () => nodes.split(group) });
+    expect((await fork(name, source)).status).toBe(201);
+    expect([nodes.events, await dataOf(name)]).toEqual([[], [source]]);
+  });
+
+  test("is found, and its name is not called taken, if another request made it just before a split", async () => {
+    nodes.split();
+    const source = `${middle}~new`;
+    const command = createCommand(otherLow, {
+      fork: { sourceName: source, anchor: null, subOffset: 0, at: null },
+    });
+    const happen = (): void => {
+      for (const one of [createCommand(source), command])
+        nodes.fleet.ask("main/1", { kind: "command", command: one });
+      nodes.split();
+    };
+    nodes.events.push({ when: "after", matches: isCommand("create"), happen });
+    expect((await fork(otherLow, source)).status).toBe(200);
+  });
+
+  test("is refused if its name was used in the other half, or if its source is missing", async () => {
+    await api.send("DELETE", `/v1/logs/${low}`);
+    nodes.split();
+    expect(await fork(low, high)).toMatchObject(problem(409, "name-taken"));
+    expect((await fork(otherLow, otherHigh)).json.type).toBe("/problems/source-not-found");
+  });
+});
+
+describe("while a split is in doubt, and the Worker knows only one group", () => {
+  beforeEach(async () => {
+    await fork(otherLow, high);
+    nodes.beginSplit();
+    for (const node of ["main/3", ...newNodes]) nodes.down.add(node);
+    nodes.fleet.pass(100);
+    nodes.down.add("main/1").add("main/2").delete("main/3");
+    nodes.loseMajority();
+    api = nodes.isolate();
+    await recover();
+    expect(nodes.stepAt("main/3")).toBe("in-doubt");
+  });
+
+  test("the forks of a closed log wait, and its source is not called missing", async () => {
+    expect(await api.read(otherLow)).toMatchObject(problem(503, "no-leader"));
+    expect(await fork(middle, high)).toMatchObject(problem(503, "no-leader"));
+    expect((await api.appendRecords(low, { data: "x" })).status).toBe(200);
+  });
+
+  test("no limits are accepted, because the new group would never get them", async () => {
+    const limited = await api.sendJson("PUT", "/v1/clusters/main/tenants/log-/limits", { logs: 1 });
+    expect(limited).toMatchObject(problem(503, "no-leader"));
+  });
+});
+
+describe("after a committed split is cancelled", () => {
+  let stale: Harness;
+
+  beforeEach(async () => {
+    nodes.beginSplit();
+    for (const node of newNodes) nodes.down.add(node);
+    nodes.fleet.pass(500);
+    stale = nodes.isolate();
+    await stale.read(low);
+    nodes.loseMajority();
+    await recover();
+    nodes.fleet.ask("main/3", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
+  });
+
+  test("an isolate that still asks the new group finds back with its next request", async () => {
+    expect(await stale.read(high)).toMatchObject(problem(503, "no-leader"));
+    expect((await stale.read(high)).status).toBe(200);
+  });
+
+  test("a node that still says `moved` is passed over", async () => {
+    await api.read(low);
+    const answer = nodes.query("main/2", { kind: "describe", name: high });
+    expect(answer).toMatchObject({ reason: "moved" });
+    const reply = { answer, members: null, groups: undefined };
+    vi.spyOn(nodes, "ask").mockResolvedValueOnce(reply);
+    expect((await api.read(high)).status).toBe(200);
+  });
+});
+
+describe("a tenant", () => {
+  const path = "/v1/clusters/main/tenants/log-";
+  const limit = (logs: number) => api.sendJson("PUT", `${path}/limits`, { logs });
+  const expectLimit = (node: string, logs: number): void =>
+    expect(nodes.query(node, { kind: "quotas", tenant: "log-" })).toMatchObject({
+      result: { quotas: [{ logs }] },
+    });
+
+  test.each(["before", "after"] as const)(
+    "gets its limits in a group that splits off just %s they are stored",
+    async (when) => {
+      nodes.events.push({ when: "before", matches: isCommand("create"), happen: () => nodes.fleet.pass(50) });
+      nodes.events.push({ when, matches: isCommand("document"), happen: splitInSight });
+      expect((await limit(5)).status).toBe(200);
+      for (const node of ["main/1", "main~8/1"]) expectLimit(node, 5);
+    },
+  );
+
+  test("has each log counted once, although a split comes during the count", async () => {
+    const { logs, bytes } = (await api.send("GET", path)).json;
+    nodes.events.push({ when: "after", matches: isQuery("usage"), happen: splitInSight });
+    expect((await api.send("GET", path)).json).toMatchObject({ logs, bytes, complete: true });
+  });
+
+  test("with endless logs is counted in a bounded number of calls, although groups turn up meanwhile", async () => {
+    nodes.split();
+    nodes.split("main~8");
+    const ask = nodes.ask.bind(nodes);
+    const endless = { kind: "usage", logs: 1, bytes: 1, rows: 1, next: "log-z" } as const;
+    vi.spyOn(nodes, "ask").mockImplementation(async (to, request, asked) => {
+      const reply = await ask(to, request, asked);
+      return isQuery("usage")(request) ? { ...reply, answer: { ...reply.answer, result: endless } } : reply;
+    });
+    expect((await nodes.isolate().send("GET", path)).json).toMatchObject({ complete: false });
+    expect(nodes.asked.filter(isQuery("usage")).length).toBeLessThanOrEqual(400 + 3);
+  });
+
+  test.each([
+    ["main~8", "8"],
+    ["main", "0"],
+  ])("gets back the limits that a forced recovery of %s has lost", async (group, id) => {
+    await limit(5);
+    nodes.split();
+    nodes.fleet.pass(100);
+    nodes.down.add(`${group}/3`);
+    await limit(7);
+    nodes.down.add(`${group}/1`).add(`${group}/2`).delete(`${group}/3`);
+    nodes.loseMajority(group);
+    nodes.events.push({
+      when: "before",
+      matches: isQuery("describe"),
+      happen: () => expectLimit(`${group}/3`, 5),
+    });
+    expect((await recover(id)).status).toBe(200);
+    expectLimit(`${group}/3`, 7);
+  });
+});
