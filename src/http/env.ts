@@ -60,6 +60,8 @@ export interface AppEnv {
   Variables: {
     /** The trace of a request that is written to the Worker's log. */
     traceparent?: string;
+    /** See `clusterNameIn`. */
+    cluster?: string;
     /** The prefix of the caller's token, once the token is checked. */
     tenant?: string;
     /** The limits in that token. */

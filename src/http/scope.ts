@@ -8,9 +8,11 @@ export function routingPath(path: string): string {
 /** The cluster of paths that do not name one. It keeps the catalogue of the others. */
 export const MAIN = "main";
 
-/** The cluster in a request's path. */
+/** The cluster in a request's path. It is remembered, because a request loses its route's parameters once its answer has begun. */
 export function clusterNameIn(c: Context): string {
-  return c.req.param("cluster") ?? MAIN;
+  const named = c.req.param("cluster");
+  if (named !== undefined) c.set("cluster", named);
+  return named ?? c.get("cluster") ?? MAIN;
 }
 
 /** A path for `main`, such as `/v1/logs`, in its form for any cluster: `/v1/clusters/{cluster}/logs`. */
