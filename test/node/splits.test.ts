@@ -51,6 +51,13 @@ describe("a split", () => {
     expect(nodes.map(batches)).toEqual([3, 3, 3, 4, 4, 4]);
   });
 
+  test("is completed by a new group that gets no request, so that it can split too", () => {
+    const fleet = filled();
+    split(fleet);
+    fleet.until(() => stepOf(fleet, "main~8/1") === undefined);
+    expect(fleet.ask("main~8/1", { kind: "split" })).toMatchObject({ at: 0xc000 });
+  });
+
   test("ends a read that waits at the tail of a moved log", () => {
     const fleet = filled();
     const page = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 1, waitMs: 50_000 } as const;

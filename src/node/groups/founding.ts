@@ -168,6 +168,7 @@ export class Founding {
       });
       storage.start();
     });
+    if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
     this.state = "born";
     this.#onBirth();
   }

@@ -118,8 +118,10 @@ export class Splitter {
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#parts;
     const { role, sleepMark, commitIndex } = raft.state;
-    if (role.name !== "leader" || sleepMark !== null || !this.isBusy) return;
+    // A group that was born asleep has logs to clear. Its alarm wakes it for that.
+    if (role.name !== "leader" || (sleepMark !== null && !isAlarm) || !this.isBusy) return;
     raft.wake(now());
+    if (sleepMark !== null) return;
     const split = this.#open ?? splits.uncleared;
     const lastStep = Math.max(...Object.values(split?.steps ?? {}).filter((index) => index !== NEVER));
     if (split === null || commitIndex < Math.max(lastStep, role.termStart)) return;
