@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { CATALOGUE } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
+import { Node } from "../../src/node/node.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
 import { Fleet } from "./fleet.ts";
@@ -56,6 +57,14 @@ describe("a split", () => {
     split(fleet);
     fleet.until(() => stepOf(fleet, "main~8/1") === undefined);
     expect(fleet.ask("main~8/1", { kind: "split" })).toMatchObject({ at: 0xc000 });
+  });
+
+  test("is named by a node that has started again and knows no commit index", () => {
+    const fleet = filled({ ...options, tailEntries: 1_000 });
+    split(fleet);
+    fleet.passes = () => false;
+    const restarted = new Node(fleet.host("main/2"), options);
+    expect(restarted.status()).toMatchObject({ commitIndex: 0, cuts });
   });
 
   test("ends a read that waits at the tail of a moved log", () => {

@@ -75,7 +75,8 @@ export class Splits {
     const { commitIndex } = this.#raft.state;
     return this.all.flatMap(({ at, regions, steps }): readonly Cut[] => {
       if (steps.cancelled <= commitIndex) return [{ at, regions, isCancelled: true }];
-      return steps.split <= commitIndex ? [{ at, regions }] : [];
+      // A node that has started again may know no commit index. But a release is written only once `split` is committed.
+      return steps.split <= commitIndex || steps.released !== NEVER ? [{ at, regions }] : [];
     });
   }
 
