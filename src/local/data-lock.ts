@@ -6,7 +6,7 @@ import type { DatabaseSync } from "node:sqlite";
 interface Manifest {
   /** The number of nodes; null if no cluster was created yet. */
   readonly nodes: number | null;
-  /** The number of groups, if there are several. */
+  /** The number of groups at the bootstrap, if there were several. Splits don't change it. */
   readonly groups?: number;
   /** The process that uses the directory, or used it last. */
   readonly pid: number;

@@ -27,6 +27,9 @@ export const compatibilityDate = "2026-10-20";
 export const variableNames: readonly string[] = [
   "REGIONS",
   "GROUPS",
+  "GROUPS_MAX",
+  "SPLIT_WRITES_PER_SECOND",
+  "SPLIT_AFTER_MS",
   "ELECTION_TIMEOUT_MS",
   "HEARTBEAT_MS",
   "LEADER_REGIONS",

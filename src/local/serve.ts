@@ -7,7 +7,7 @@ import { asksForToken } from "../http/auth/asks-for-token.ts";
 import { count } from "../wording/text.ts";
 import { groupsAsked, startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";
-import { bearer, currentLeader } from "./requests.ts";
+import { bearer, currentLeader, untilServed } from "./requests.ts";
 
 const DEFAULT_PORT = 8787;
 const PARENT_POLL_MS = 100;
@@ -37,7 +37,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   try {
     if (groups !== undefined && groups !== data.groups)
       throw new Error(
-        `${path} holds a cluster of ${count(data.groups, "group")}, not ${groups}: start it with --groups ${data.groups}, or use another --data directory`,
+        `${path} holds a cluster that began with ${count(data.groups, "group")}, not ${groups}: start it with --groups ${data.groups}, or use another --data directory`,
       );
     const port = await choosePort(options.port);
     const each = data.groups === 1 ? "" : `${data.groups} groups of `;
@@ -47,7 +47,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     console.log(modeOf(vars));
     const cluster = await startLocked({ nodes: data.nodes, vars, port, signal, onLate }, data);
     try {
-      console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, data.groups, options));
+      console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, options));
       if (!signal.aborted) await once(signal, "abort");
     } finally {
       await cluster.stop();
@@ -102,15 +102,14 @@ async function choosePort(wanted: number | null): Promise<number> {
   return port;
 }
 
-async function welcome(
-  url: string,
-  token: string | undefined,
-  groups: number,
-  { isTarget }: ServeOptions,
-): Promise<string> {
+async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
   const { leader, term } = await currentLeader(url, bearer(token));
+  const status = new URL("/v1/clusters/main", url);
+  const { groups } = await untilServed<{ groups?: readonly unknown[] }>(status, { headers: bearer(token) });
   const led =
-    groups === 1 ? `led by node ${leader} in term ${term}` : `with a leader in each of ${groups} groups`;
+    groups === undefined
+      ? `led by node ${leader} in term ${term}`
+      : `with a leader in each of ${groups.length} groups`;
   const lines = [
     ...(isTarget(url) ? [] : [`export TIMBERLINE_URL=${url}`]),
     ...(token === undefined ? [] : ["export TIMBERLINE_TOKEN=…   # the admin token"]),
