@@ -12,12 +12,12 @@ const json = "application/json";
 const webhook = "the address of your webhook";
 
 /**
- * The test of the docs does not run their examples: they need a wake or a cluster in trouble, or answer with problems although
+ * The test of the docs does not run their examples: they need a wake, a split or a cluster in trouble, or answer with problems although
  * all is well. They are no `text`, which would be the output of the example before.
  */
 const notRun: readonly string[] = [
   ...["claimWake", "answerWake", "acknowledgeWake", "releaseWake"],
-  ...["removeMember", "recoverMember", "listProblems", "describeProblem"],
+  ...["removeMember", "recoverMember", "splitGroup", "cancelSplit", "listProblems", "describeProblem"],
 ];
 
 /** Any request may have them, so docs/reference/http.md describes them once. */

@@ -14,6 +14,10 @@ export interface ClusterStatus {
   readonly asleep: boolean;
   /** The leader refuses records and logs, because a member has no room for them. */
   readonly storageFull: boolean;
+  /** Only while a split is under way. */
+  readonly split?: GroupSplit | undefined;
+  /** Only if the group has been over a mark for minutes, and does not split by itself. */
+  readonly overload?: GroupOverload | undefined;
   /** The limit that keeps nodes from answering. */
   readonly accountLimit?: AccountLimit | undefined;
   /** Subscriptions that have failed too often: only new records wake them. At most ten are named. */
@@ -41,12 +45,35 @@ export interface ClusterStatus {
 export interface GroupSummary
   extends Pick<
     ClusterStatus,
-    "leader" | "term" | "commitIndex" | "asleep" | "storageFull" | "configuration"
+    "leader" | "term" | "commitIndex" | "asleep" | "storageFull" | "split" | "overload" | "configuration"
   > {
-  /** The group's id, one of `0` to `9` and `a` to `f`. The first group is `0`. */
+  /** The group's id: one to four hexadecimal digits, such as `8` or `c`. The first group is `0`. */
   readonly id: string;
   /** Its members, with only the facts that can show trouble. */
   readonly members: readonly ClusterMember[];
+}
+
+/** A split that is under way. */
+export interface GroupSplit {
+  /** The id of the new group. That group shows its own `clearing` too. */
+  readonly into: string;
+  /**
+   * `copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the group
+   * deletes its copies of the other group's logs. `in-doubt`: a forced recovery has interrupted the split.
+   */
+  readonly step: "copying" | "founding" | "clearing" | "in-doubt";
+  /** The time since the split's last step, ms. */
+  readonly stepMs: number;
+  /** The nodes of the new group that the leader waits for. */
+  readonly waitsFor: readonly { readonly id: number; readonly region: string }[];
+}
+
+/** Why a group does not split by itself, although it needs relief. */
+export interface GroupOverload {
+  /** `load`: more writes than `SPLIT_WRITES_PER_SECOND`. `storage`: half of it is used. */
+  readonly mark: "load" | "storage";
+  /** `uneven`: a split would not help, as with one busy log. `groups-max`: `GROUPS_MAX` allows no further split. */
+  readonly reason: "uneven" | "groups-max";
 }
 
 /** A member, as it and the leader report it. What is not known is left out. */
@@ -57,7 +84,7 @@ export interface ClusterMember {
   readonly region: string;
   /** `learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete. */
   readonly part: "voter" | "learner" | "outgoing";
-  /** `prepared`: it waits for the bootstrap to end. `absent`: it has no storage. */
+  /** `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage. */
   readonly state: "started" | "prepared" | "absent" | "unreachable";
   /** Why it is `unreachable`, with the platform's message. */
   readonly error?: string | undefined;
@@ -125,7 +152,7 @@ export interface ClusterDescription {
   readonly name: string;
   /** The regions of its first nodes. Its status shows the present members. */
   readonly regions: readonly string[];
-  /** Only if it has several: how many Raft groups share its logs. */
+  /** Only if it has several: how many Raft groups share its logs. `clusters()` counts splits too, the other methods don't. */
   readonly groups?: number | undefined;
   /** Only if it is deleted: when its nodes erase all that they hold, ms since the epoch. */
   readonly erasedAt?: number | undefined;

@@ -38,6 +38,12 @@ export interface Recovered {
   readonly configuration: ClusterConfiguration;
 }
 
+/** A split that has begun. */
+export interface SplitPlanned {
+  /** The id of the new group. */
+  readonly into: string;
+}
+
 /** The options of a request about the nodes of one group. */
 export interface InGroup extends Signalled {
   /** Only for a cluster with several groups: the group's id, as the status lists it. @default the first group */
@@ -62,7 +68,7 @@ export class Cluster {
   /**
    * Creates the cluster, unless it exists.
    * @param options `regions`: where its 1, 3, 5 or 7 nodes live; by default the first regions of `main`. Three nodes survive the
-   * loss of one, and five the loss of two. `groups`: how many Raft groups share its logs, by default 1. It can't be changed later.
+   * loss of one, and five the loss of two. `groups`: how many Raft groups share its logs, by default 1. They can split later.
    * @example await client.cluster("eu").create({ regions: ["weur", "eeur", "enam"] });
    */
   create(
@@ -180,6 +186,36 @@ export class Cluster {
     const json = { lost, accept_data_loss: acceptDataLoss };
     const path = `${this.#path}/members/${survivor}/recover`;
     return this.#connection.ask("POST", path, { query: { group }, json, signal });
+  }
+
+  /**
+   * Begins to move about half of a group's logs to a new group, while the cluster serves. The split goes on by itself, and the
+   * status shows it as `split`. **Groups never join again.** The problem `split-refused` says what is in the way.
+   * @example const { into } = await cluster.split();
+   */
+  split({ group = "0", signal }: InGroup = {}): Promise<SplitPlanned> {
+    return this.#connection.ask("POST", this.#splits(group), { json: {}, signal });
+  }
+
+  /**
+   * Cancels a split while its step is `copying` or `in-doubt`. Later it throws the problem `split-refused`.
+   * @param into the id of the new group
+   * @param options `group`: the group that splits. `acceptDataLoss`: a split in doubt needs it, because **all that the new group has
+   * acknowledged is lost**.
+   * @example await cluster.cancelSplit("8");
+   */
+  async cancelSplit(
+    into: string,
+    options: InGroup & { readonly acceptDataLoss?: boolean } = {},
+  ): Promise<void> {
+    const { group = "0", acceptDataLoss = false, signal } = options;
+    const path = `${this.#splits(group)}/${encodeURIComponent(into)}`;
+    const query = { accept_data_loss: String(acceptDataLoss) };
+    await this.#connection.ask("DELETE", path, { query, signal, isRepeatable: true });
+  }
+
+  #splits(group: string): string {
+    return `${this.#path}/groups/${encodeURIComponent(group)}/splits`;
   }
 }
 

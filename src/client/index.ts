@@ -12,6 +12,7 @@ export type {
   MembersChange,
   MembersChanged,
   Recovered,
+  SplitPlanned,
   Tenant,
 } from "./cluster.ts";
 export type {
@@ -20,6 +21,8 @@ export type {
   ClusterDescription,
   ClusterMember,
   ClusterStatus,
+  GroupOverload,
+  GroupSplit,
   GroupSummary,
   Region,
 } from "./cluster-status.ts";

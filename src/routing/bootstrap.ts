@@ -37,6 +37,9 @@ interface SetUp {
 }
 
 async function setUpAll(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<SetUp> {
+  // A group that was split off is only ever born. Empty nodes under its name would serve its slots without its logs.
+  if (!groupsOf(cluster).some(({ name }) => name === cluster.name))
+    return { isNew: false, groups: cluster.groups };
   const first = await setUp(nodes, cluster, timeoutMs);
   // A later group is set up alone if an earlier bootstrap did not come to it.
   const others = clusterNameOf(cluster.name) === cluster.name ? groupsOf(cluster, first.groups).slice(1) : [];
@@ -76,7 +79,7 @@ async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<Se
 }
 
 /** How many groups the cluster has, as its nodes say. Null: none has an identity. */
-export const groupsSeen = ({ statuses: [status] }: Survey): number | null =>
+const groupsSeen = ({ statuses: [status] }: Survey): number | null =>
   status === undefined ? null : (status.identity.groups ?? 1);
 
 function isStarted({ found }: Survey, id: NodeId): boolean {
@@ -124,7 +127,8 @@ const signTimeoutMs = 1_000;
 /**
  * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
  * them. If all of them had lost their storage, the Worker would mistake the cluster for a new one. So first nodes that were
- * removed and have lost their storage are set up again. They stay silent, and only name the members.
+ * removed and have lost their storage are set up again. They stay silent, and only name the members. A sign is never a
+ * member, so it is safe in a group that was split off too.
  */
 export async function leaveSigns(
   nodes: Nodes,
@@ -169,11 +173,12 @@ export interface Survey {
   readonly configurationIndex: Index;
 }
 
-/** Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. */
+/** Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. */
 export async function survey(
   nodes: Nodes,
   members: readonly NodeAddress[],
   timeoutMs: number,
+  heard?: (status: Status) => void,
 ): Promise<Survey> {
   const found = new Map<NodeId, Found>();
   const errors = new Map<NodeId, TransportError>();
@@ -182,8 +187,9 @@ export async function survey(
     found.set(member.id, "unreachable");
     const answer = await statusOf(nodes, member, timeoutMs, (error) => errors.set(member.id, error));
     found.set(member.id, answer);
-    if (typeof answer !== "string")
-      await Promise.all(addressesOf(member.cluster, answer.configuration).map(ask));
+    if (typeof answer === "string") return;
+    heard?.(answer);
+    await Promise.all(addressesOf(member.cluster, answer.configuration).map(ask));
   };
   await Promise.all(members.map(ask));
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");

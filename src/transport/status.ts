@@ -50,6 +50,8 @@ export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
    * interrupted the split.
    */
   readonly step: "copying" | "founding" | "clearing" | "in-doubt";
+  /** When the last step was written, ms since the epoch. */
+  readonly since: number;
   /** The nodes of the new group that the leader waits for. */
   readonly waitsFor: readonly NodeId[];
 }

@@ -18,6 +18,7 @@ import { unlisted } from "../../routing/directory.ts";
 import { regions } from "../../routing/regions.ts";
 import type { Api } from "../../routing/visit.ts";
 import { type Call, callOf } from "../../routing/world.ts";
+import { findGroups } from "./surveys.ts";
 
 export const clusterOutput = z
   .object({
@@ -25,7 +26,12 @@ export const clusterOutput = z
     regions: z
       .array(z.string())
       .describe("The regions of its first nodes. Its status shows the present members."),
-    groups: z.int().optional().describe("Only if it has several: how many Raft groups share its logs."),
+    groups: z
+      .int()
+      .optional()
+      .describe(
+        "Only if it has several: how many Raft groups share its logs. The list of clusters counts splits too, the other answers only the groups of the bootstrap.",
+      ),
     erased_at: z
       .int()
       .optional()
@@ -60,7 +66,7 @@ const clusterInput = z
       .literal(groupCounts)
       .optional()
       .describe(
-        "How many Raft groups share its logs, each with a leader and nodes of its own. By default 1. It can't be changed later.",
+        "How many Raft groups share its logs, each with a leader and nodes of its own. By default 1. Groups can split later; this number stays that of the bootstrap.",
       ),
   })
   .openapi("ClusterInput", { example: { regions: ["weur", "eeur", "enam"] } });
@@ -120,6 +126,8 @@ const clustersOutput = z
 /** `GET /v1/clusters`. */
 export const listClusters = route({
   summary: "List clusters",
+  description:
+    "To count the groups, it asks up to 300 nodes, and wakes none. A count can be too low if there are more nodes, or if a whole group does not answer.",
   allows: "admin",
   query: queryWith({
     deleted: z
@@ -135,10 +143,15 @@ export const listClusters = route({
     const asked = listed.filter(({ eraseAt, isErased }) =>
       isDeleted ? eraseAt !== null && !isErased : eraseAt === null,
     );
-    const main = isDeleted ? [] : [outputOf(api.roster.exact(mainCluster(c.env)))];
-    return c.json({
-      clusters: [...main, ...asked.map(({ cluster, eraseAt }) => outputOf(cluster, eraseAt))],
+    if (isDeleted)
+      return c.json({ clusters: asked.map(({ cluster, eraseAt }) => outputOf(cluster, eraseAt)) });
+    const clusters = [mainCluster(c.env), ...asked.map(({ cluster }) => cluster)];
+    await findGroups({ api, call }, clusters);
+    const counted = (cluster: Cluster) => ({
+      ...cluster,
+      groups: api.roster.groups(cluster)?.length ?? cluster.groups,
     });
+    return c.json({ clusters: clusters.map((cluster) => outputOf(counted(cluster))) });
   },
 });
 

@@ -11,6 +11,7 @@ import { delaysIn } from "../../transport/deliverer.ts";
 import type { NodeAddress } from "../../transport/protocol.ts";
 import type { PeerStatus, Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { growthOf, growthOutput } from "./splits.ts";
 import { reachGroup, type Surveyed, surveyGroup, surveyGroups } from "./surveys.ts";
 
 /** How long the answer about subscriptions may take, ms. */
@@ -64,6 +65,7 @@ function stateOf(surveyed: Surveyed): Omit<GroupOutput, "id"> {
     asleep:
       leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
     storage_full: leader?.measures?.storageIsFull ?? false,
+    ...growthOf(surveyed.seen),
     configuration: configuration && configurationOf({ configuration, configurationIndex }),
     members: membersSeen(surveyed),
   };
@@ -259,7 +261,9 @@ const memberOutput = z
       ),
     state: z
       .enum(["started", "prepared", "absent", "unreachable"])
-      .describe("`prepared`: it waits for the bootstrap to end. `absent`: it has no storage."),
+      .describe(
+        "`prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage.",
+      ),
     error: z.string().optional().describe("Why it is `unreachable`, with the platform's message."),
     ...factSchemas,
   })
@@ -279,6 +283,7 @@ const groupOutput = z
     storage_full: z
       .boolean()
       .describe("The leader refuses records and logs, because a member has no room for them."),
+    ...growthOutput.shape,
     configuration: configurationOutput
       .or(z.null())
       .describe("The newest known configuration; null if no node can be reached."),

@@ -1,8 +1,8 @@
-import { groupIdOf } from "../../log/slot.ts";
-import { groupsSeen, membersFound, type Survey, statusOf, survey } from "../../routing/bootstrap.ts";
+import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
+import { isMember } from "../../raft/configuration.ts";
+import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
 import { type Cluster, groupsOf } from "../../routing/cluster.ts";
-import { inGroup, leftMs, type Visit } from "../../routing/visit.ts";
-import type { NodeAddress } from "../../transport/protocol.ts";
+import { inEachGroup, inGroup, leftMs, type Visit } from "../../routing/visit.ts";
 
 /** A group, and what its nodes report. */
 export interface Surveyed {
@@ -10,16 +10,34 @@ export interface Surveyed {
   readonly seen: Survey;
 }
 
+/** How often a survey asks again while nodes of a new group are not born, and the pause before each time, ms. */
+const birth = { asksMax: 4, pauseMs: 200 };
+/** A survey asks again only if the nodes then have this long to answer, ms. */
+const answerMs = 1_000;
+/** The most nodes that `findGroups` sets out to ask. They may name others, and a Worker may make only 1,000 calls. */
+const askedMax = 300;
+
+/** Asks the members of the visit's group, and learns the groups from each answer at once. Then it calls `heard`. */
+function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: () => void): Promise<Survey> {
+  return survey(call.nodes, api.roster.present(cluster).members, timeoutMs, ({ identity, cuts }) => {
+    api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
+    heard?.();
+  });
+}
+
 /**
  * Asks the members of the visit's group for their status until the call's time is over. It begins with the members that this
  * isolate knows. If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics
- * would say "no leader" until the next append.
+ * would say "no leader" until the next append. `heard` is called after each answer.
  */
-export async function surveyGroup({ api, call, cluster }: Visit): Promise<Survey> {
-  const { roster, router, world } = api;
-  const seen = await survey(call.nodes, roster.present(cluster).members, call.deadline - world.now());
-  const groups = groupsSeen(seen);
-  if (groups !== null) roster.learnGroups(cluster, groups);
+export async function surveyGroup(at: Visit, heard?: () => void): Promise<Survey> {
+  const { api, call, cluster } = at;
+  let seen = await askMembers(at, leftMs(at), heard);
+  // A group is known a moment before its nodes are born. That moment must not look like an outage.
+  for (let asks = 0; asks < birth.asksMax && hasUnborn(seen) && leftMs(at) > answerMs; asks += 1) {
+    await api.world.sleep(birth.pauseMs);
+    seen = await askMembers(at, leftMs(at), heard);
+  }
   const members = membersFound(seen, cluster);
   const sleepers = members.filter(({ id }) =>
     seen.statuses.some(({ identity, asleep }) => asleep && identity.id === id),
@@ -27,47 +45,81 @@ export async function surveyGroup({ api, call, cluster }: Visit): Promise<Survey
   const [first] = sleepers;
   // No deadline: a leader that hangs may have used up the time of this call.
   if (seen.leader === null && first !== undefined && sleepers.length > members.length / 2)
-    await router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, cluster, first);
+    await api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, cluster, first);
   return seen;
 }
 
-/** Surveys all groups of a cluster at once, so that a node that hangs takes no time from the other groups. */
-export async function surveyGroups(at: Visit): Promise<readonly [Surveyed, ...Surveyed[]]> {
-  const begun = new Map<string, Promise<Survey>>();
-  const once = async (group: Cluster): Promise<Surveyed> => {
-    const seen = begun.get(group.name) ?? surveyGroup({ ...at, cluster: group });
-    begun.set(group.name, seen);
-    return { group, seen: await seen };
-  };
-  const all = () => Promise.all([once(at.cluster), ...groupsKnown(at).slice(1).map(once)]);
-  if (at.cluster.groups > 1) await countGroups(at);
-  await all();
-  // The answers may have shown that the configured number is wrong.
-  return all();
+/** Whether a member of a group that is split off has not started. */
+function hasUnborn({ statuses, configuration }: Survey): boolean {
+  const unborn = statuses.filter(
+    ({ phase, identity }) => phase === "prepared" && identity.origin !== undefined,
+  );
+  return configuration !== null && unborn.some(({ identity }) => isMember(configuration, identity.id));
 }
 
-/** As `inGroup`, but it finds a configured group even if no node of the first group answers. */
+/**
+ * Surveys all groups of a cluster. The survey of a group begins as soon as any node names that group, so that a node that hangs
+ * takes no time from the other groups.
+ */
+export async function surveyGroups(at: Visit): Promise<readonly [Surveyed, ...Surveyed[]]> {
+  const begun = new Map<string, Promise<Surveyed>>();
+  const once = (group: Cluster): Promise<Surveyed> => {
+    const surveyed =
+      begun.get(group.name) ?? surveyGroup({ ...at, cluster: group }, all).then((seen) => ({ group, seen }));
+    begun.set(group.name, surveyed);
+    return surveyed;
+  };
+  const all = () => [once(at.cluster), ...groupsKnown(at).slice(1).map(once)] as const;
+  if (at.cluster.groups > 1) await countGroups(at);
+  for (;;) {
+    const names = String(groupsKnown(at).map(({ name }) => name));
+    const surveyed = await Promise.all(all());
+    // The answers may have named more groups, or have shown that the configured number is wrong.
+    if (names === String(groupsKnown(at).map(({ name }) => name))) return surveyed;
+  }
+}
+
+/**
+ * As `inGroup`, but it needs no leader to find a group that exists. A group that was split off needs one node of each ancestor, and
+ * a configured group needs no node of another group.
+ */
 export async function reachGroup(at: Visit, id: string): Promise<Visit> {
   if (id === "0") return at;
   await countGroups(at);
-  const cluster = groupsKnown(at).find(({ name }) => groupIdOf(name) === id);
-  return cluster === undefined ? inGroup(at, id) : { ...at, cluster };
+  const slot = firstSlotOf(`~${id}`);
+  const nearest = () => groupsKnown(at).findLast(({ name }) => firstSlotOf(name) <= slot) ?? at.cluster;
+  for (;;) {
+    const cluster = nearest();
+    if (groupIdOf(cluster.name) === id) return { ...at, cluster };
+    const isNearer = (): boolean => nearest().name !== cluster.name;
+    await askUntil({ ...at, cluster }, isNearer);
+    // The nodes that answered may lag. Only a leader can tell that there is no such group.
+    if (!isNearer()) return inGroup(at, id);
+  }
 }
 
 /** The groups of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
 const groupsKnown = ({ api, cluster }: Visit): readonly Cluster[] =>
   api.roster.groups(cluster) ?? groupsOf(cluster);
 
-/** Learns the number of groups from the first node that tells it. It takes at most half of the time. */
+/** Learns the number of the bootstrap's groups from the first node that tells it. It takes at most half of the time. */
 export async function countGroups(at: Visit): Promise<void> {
-  const { api, call, cluster } = at;
-  if (api.roster.groups(cluster) !== null) return;
-  const ask = (member: NodeAddress) => statusOf(call.nodes, member, leftMs(at) / 2);
-  const answers = api.roster.present(cluster).members.map(ask);
-  const learn = async (answer: (typeof answers)[number]): Promise<void> => {
-    const status = await answer;
-    if (typeof status === "string") await Promise.all(answers);
-    else api.roster.learnGroups(cluster, status.identity.groups ?? 1);
+  if (at.api.roster.groups(at.cluster) === null) await askUntil(at, () => true);
+}
+
+/** Asks the members of the visit's group until `isEnough` holds after an answer. It takes at most half of the time. */
+function askUntil(at: Visit, isEnough: () => boolean): Promise<void> {
+  return new Promise((resolve, reject) => {
+    askMembers(at, leftMs(at) / 2, () => isEnough() && resolve()).then(() => resolve(), reject);
+  });
+}
+
+/** Learns the groups of these clusters, as far as their nodes answer soon and the calls of one request allow. It wakes no node. */
+export async function findGroups(at: Omit<Visit, "cluster">, clusters: readonly Cluster[]): Promise<void> {
+  let asked = 0;
+  const ask = async (group: Visit): Promise<void> => {
+    asked += group.cluster.members.length;
+    if (asked <= askedMax && leftMs(at) > 0) await askMembers(group, Math.min(answerMs, leftMs(at)));
   };
-  await Promise.race(answers.map(learn));
+  await Promise.all(clusters.map((cluster) => inEachGroup({ ...at, cluster }, ask)));
 }

@@ -8,6 +8,7 @@ import type { Cluster } from "../../routing/cluster.ts";
 import { ask, askGroup, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
+import { growthOf } from "../clusters/splits.ts";
 import { assertBootstrapped, membersSeen } from "../clusters/status.ts";
 import { type Surveyed, surveyGroups } from "../clusters/surveys.ts";
 import { holdingsOf, withSubscriptions } from "../clusters/tenants.ts";
@@ -61,7 +62,7 @@ export const metrics = route({
     const { cluster } = at;
     const surveyed = await surveyGroups(at);
     assertBootstrapped(surveyed);
-    const nodes = nodesText(cluster, surveyed);
+    const nodes = nodesText(cluster, surveyed) + groupsText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates `main` if it does not exist.
     const later = await visit(othersMs);
@@ -101,6 +102,34 @@ function nodesText(cluster: Cluster, surveyed: readonly Surveyed[]): string {
     node: member.id,
     region: member.region,
   }));
+}
+
+const countMetrics = [gauge<number>("groups", "The Raft groups of the cluster.", (count) => count)];
+
+const groupMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
+  gauge(
+    "split_step_seconds",
+    "The time since the last step of a split that is under way.",
+    ({ split }) => split && [{ labels: { into: split.into, step: split.step }, value: split.step_ms / 1000 }],
+  ),
+  gauge(
+    "overloaded",
+    "1 if the group is over a mark of load or storage, and does not split by itself.",
+    ({ overload }) => overload && [{ labels: overload, value: 1 }],
+  ),
+];
+
+/** A cluster with one group has none of these metrics, until it splits or needs to. */
+function groupsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
+  const groups = surveyed.map(({ group, seen }) => ({ id: groupIdOf(group.name), ...growthOf(seen) }));
+  if (groups.length === 1 && !groups.some(({ split, overload }) => split ?? overload)) return "";
+  return (
+    exposition("timberline_", countMetrics, [groups.length], () => ({ cluster })) +
+    exposition<(typeof groups)[number]>("timberline_group_", groupMetrics, groups, ({ id }) => ({
+      cluster,
+      group: id,
+    }))
+  );
 }
 
 const subscriptionMetrics = [

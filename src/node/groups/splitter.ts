@@ -66,13 +66,13 @@ export class Splitter {
     const { splits } = this.#parts;
     const split = this.#open ?? splits.uncleared;
     if (split === null) return null;
-    const { at, regions, steps } = split;
-    if (split !== this.#open) return { at, regions, step: "clearing", waitsFor: [] };
+    const { at, regions, steps, timestamp: since } = split;
+    if (split !== this.#open) return { at, regions, since, step: "clearing", waitsFor: [] };
     const step = splits.isInDoubt(split) ? "in-doubt" : steps.split === NEVER ? "copying" : "founding";
     const isDone = (one: Contact): boolean =>
       step === "copying" ? this.#isReady(one) : this.#isFounded(one);
     const contacts = this.#task === this.#taskOf(split) ? this.#contacts : [];
-    return { at, regions, step, waitsFor: contacts.filter((one) => !isDone(one)).map(({ id }) => id) };
+    return { at, regions, since, step, waitsFor: contacts.filter((one) => !isDone(one)).map(({ id }) => id) };
   }
 
   get #open(): Split | null {

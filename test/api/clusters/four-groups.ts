@@ -1,4 +1,5 @@
 import { groupIdAt, SLOTS, slotOf } from "../../../src/log/slot.ts";
+import type { Status } from "../../../src/transport/status.ts";
 import { Harness } from "../harness.ts";
 
 /** A new isolate of a cluster `main` with the groups 0, 4, 8 and c. */
@@ -14,6 +15,15 @@ export function logIn(id: string): string {
     const slot = slotOf(`log${at}`);
     if (groupIdAt(slot - (slot % (SLOTS / 4))) === id) return `log${at}`;
   }
+}
+
+/** Adds facts to the status of each node of a group. Fake nodes don't split, so only this makes them tell of splits. */
+export function report({ nodes }: Harness, group: string, facts: Partial<Status>): void {
+  const statusOf = nodes.status.bind(nodes);
+  nodes.status = async (address) => {
+    const status = await statusOf(address);
+    return status !== null && address.cluster === group ? { ...status, ...facts } : status;
+  };
 }
 
 /** Stops a majority of a group, so that it has no leader. */

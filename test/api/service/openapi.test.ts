@@ -102,6 +102,8 @@ describe("the OpenAPI document", () => {
       "post /v1/clusters/{cluster}/members",
       "delete /v1/clusters/{cluster}/members/{id}",
       "post /v1/clusters/{cluster}/members/{id}/recover",
+      "post /v1/clusters/{cluster}/groups/{group}/splits",
+      "delete /v1/clusters/{cluster}/groups/{group}/splits/{into}",
       "get /v1/clusters/{cluster}/backup",
       "post /v1/clusters/{cluster}/restore",
       "get /v1/clusters",
