@@ -51,11 +51,16 @@ export function command<Takes extends Inputs>(spec: {
   };
 }
 
-/** Defines a command that has other commands below it, in the order of the help. */
-export function group(about: string, commands: Readonly<Record<string, Definition>>): Definition {
+/** Defines a command that has other commands below it, in the order of the help. The command `usual` runs if none is named. */
+export function group(
+  about: string,
+  commands: Readonly<Record<string, Definition>>,
+  usual?: string,
+): Definition {
   return (parent) => {
     parent.description(about);
-    for (const [name, define] of Object.entries(commands)) define(parent.command(name));
+    for (const [name, define] of Object.entries(commands))
+      define(parent.command(name, { isDefault: name === usual }));
   };
 }
 
@@ -111,9 +116,10 @@ export const yes = option("-y, --yes", "do not ask");
 /** The option of a command about the nodes of one group. */
 export const groupOption = option("--group <ID>", "one of the cluster's groups, if it has several", groupId);
 
-function groupId(text: string): string {
-  if (/^[0-9a-f]$/.test(text)) return text;
-  throw new InvalidArgumentError("It is one of 0-9 and a-f, as `timberline groups` shows it.");
+/** Reads the id of a group. */
+export function groupId(text: string): string {
+  if (/^(0|[0-9a-f]{0,3}[1-9a-f])$/.test(text)) return text;
+  throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline groups` shows it.");
 }
 
 /** Reads a number of groups. */

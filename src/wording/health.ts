@@ -4,6 +4,7 @@ import type {
   ClusterStatus,
   GroupSummary,
 } from "../client/cluster-status.ts";
+import { doubtText, overloadText, stuckText } from "./splits.ts";
 import { count, visible } from "./text.ts";
 
 /** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
@@ -52,7 +53,20 @@ export function healthOf(status: ClusterStatus, elections = 0): Health {
 /** The groups that a status reports on: all groups, or the only one that it shows. */
 export function groupsIn(status: ClusterStatus): readonly GroupSummary[] {
   const { group: id = "0", leader, term, commitIndex, asleep, storageFull, configuration, members } = status;
-  return status.groups ?? [{ id, leader, term, commitIndex, asleep, storageFull, configuration, members }];
+  const { split, overload } = status;
+  const only = {
+    id,
+    leader,
+    term,
+    commitIndex,
+    asleep,
+    storageFull,
+    split,
+    overload,
+    configuration,
+    members,
+  };
+  return status.groups ?? [only];
 }
 
 /**
@@ -72,7 +86,10 @@ export function worstIn(status: ClusterStatus, find: (group: GroupSummary) => He
   const others = found.filter((other) => other.text !== text);
   const own = text
     .replaceAll("he cluster", "he group")
-    .replaceAll(/`timberline (members|transfer)[^`]*/g, `$& --group ${alike.length === 1 ? worst.id : "ID"}`);
+    .replaceAll(
+      /`timberline (members|transfer)(?![^`]*--group)[^`]*/g,
+      `$& --group ${alike.length === 1 ? worst.id : "ID"}`,
+    );
   const more = others.length === 0 ? "" : ` There is other trouble in group${idsOf(others)}.`;
   return { level, text: `Group${idsOf(alike)}: ${own}${more}` };
 }
@@ -88,7 +105,8 @@ export function troubleOf(group: Group, elections = 0): Health | null {
     exhausted(group) ??
     (group.storageFull ? fullHealth(group) : null) ??
     (elections > electionsMax ? unsteady(elections) : null) ??
-    (group.leader === null ? electing : null) ??
+    (group.leader === null ? leaderless(group) : null) ??
+    (group.split?.step === "in-doubt" ? { level: "down", text: doubtText(group.split) } : null) ??
     weakened(group)
   );
 }
@@ -98,10 +116,12 @@ export function stoppedText(subscriptions: readonly string[]): string {
   return `Their workers make no progress, so only new records wake these subscriptions: ${subscriptions.join(", ")}.`;
 }
 
-const electing: Health = {
-  level: "down",
-  text: "There is no leader now: the nodes elect one. Look again in a few seconds.",
-};
+function leaderless({ members }: Group): Health {
+  const waiting = members.filter(isUnstarted);
+  const cause =
+    waiting.length === 0 ? "the nodes elect one" : `${told(waiting, "has", "have")} not started yet`;
+  return { level: "down", text: `There is no leader now: ${cause}. Look again in a few seconds.` };
+}
 
 function exhausted({ members, leader }: Group): Health | null {
   const full = members.filter(({ storageExhausted }) => storageExhausted);
@@ -182,7 +202,8 @@ function wayBack(silent: readonly ClusterMember[], needed: number): string {
   return `The storage of ${named(silent.filter(hasLostStorage))} is lost, so waiting does not help: ${recover}.`;
 }
 
-function weakened({ configuration, members }: Group): Health | null {
+function weakened({ configuration, members, split, overload }: Group): Health | null {
+  const waiting = members.filter(isUnstarted);
   const empty = members.filter(hasLostStorage);
   const missing = members.filter((member) => !isThere(member));
   const behind = members.filter(({ lag = 0 }) => lag > lagMax);
@@ -196,6 +217,8 @@ function weakened({ configuration, members }: Group): Health | null {
       `It serves, but the storage of ${named(empty)} is lost. Replace it now: \`timberline members replace ${empty[0]?.id}\`.`,
     missing.length > 0 &&
       `It serves, but ${named(missing)} can't be reached. If that lasts: \`timberline members replace ${missing[0]?.id}\`.`,
+    waiting.length > 0 &&
+      `It serves, but ${told(waiting, "has", "have")} not started. If that lasts: \`timberline members replace ${waiting[0]?.id}\`.`,
     configuration?.forced &&
       "It goes on after a forced recovery, with one node. Add others at once: `timberline members add REGION REGION`.",
     configuration?.state !== "stable" &&
@@ -210,6 +233,8 @@ function weakened({ configuration, members }: Group): Health | null {
       `It serves, but ${told(behind, "is far behind, and receives what it lacks", "are far behind, and receive what they lack")}.`,
     configuration?.faultTolerance === 0 &&
       "It serves, but no node may fail. Add some: `timberline members add REGION`.",
+    split && stuckText(split),
+    overload && overloadText(overload),
   ].find((finding) => typeof finding === "string");
   return text === undefined ? null : { level: "warning", text };
 }
@@ -227,7 +252,8 @@ function wellText(status: ClusterStatus): string {
 
 /** The columns in which the command line and the page show a group. */
 export function groupFacts(group: GroupSummary) {
-  const { leader, asleep, members } = group;
+  const { leader, asleep, members, split } = group;
+  const well = split ? "splitting" : asleep ? "asleep" : "awake";
   const shares = members.flatMap((member) => storageShare(member) ?? []);
   const level = troubleOf(group)?.level ?? "well";
   const leading = members.find(({ id }) => id === leader);
@@ -236,7 +262,7 @@ export function groupFacts(group: GroupSummary) {
   return {
     level,
     leader: leading === undefined ? "none" : listed([leading]),
-    state: { well: asleep ? "asleep" : "awake", warning: "needs attention", down: "can't append" }[level],
+    state: { well, warning: "needs attention", down: "can't append" }[level],
     storage: shares.length === 0 ? "" : `${Math.round(Math.max(...shares) * 100)} %`,
     silent: listed(members.filter((member) => !isThere(member))),
   };
@@ -254,6 +280,8 @@ export function storageShare({ storageBytes, storageLimitBytes }: ClusterMember)
 
 /** A learner does not count: it has no storage yet. */
 const hasLostStorage = ({ state, part }: ClusterMember): boolean => state === "absent" && part !== "learner";
+
+const isUnstarted = ({ state }: ClusterMember): boolean => state === "prepared";
 
 const isThere = ({ state }: ClusterMember): boolean => state === "started" || state === "prepared";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ClusterMember, ClusterStatus } from "../../src/client/cluster-status.ts";
+import type { ClusterMember, ClusterStatus, GroupSplit } from "../../src/client/cluster-status.ts";
 import { healthOf, lacksMajority, toleranceText } from "../../src/wording/health.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
@@ -161,5 +161,45 @@ describe("the health of a cluster with several groups", () => {
   ])("is %s, and names only the groups with trouble: %s", (level, text, whole) => {
     expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
     expect(lacksMajority(whole)).toBe(level === "down");
+  });
+});
+
+describe("the health of a group that splits, or needs to", () => {
+  const splitting = (step: GroupSplit["step"], stepMs: number): ClusterStatus =>
+    status(three, { group: "0", split: { into: "8", step, stepMs, waitsFor: [{ id: 3, region: "oc" }] } });
+  const unborn = { state: "prepared" } as const;
+
+  test.each([
+    ["well", /^All is well/, splitting("copying", 600_000)],
+    ["well", /^All is well/, splitting("founding", 2_000)],
+    [
+      "warning",
+      /copying for 2 h\. It waits for node 3 \(oc\).*groups cancel`/,
+      splitting("copying", 7_200_000),
+    ],
+    [
+      "warning",
+      /founding for 2 min.* `timberline members replace 3 --group 8`\.$/,
+      splitting("founding", 120_000),
+    ],
+    [
+      "down",
+      /forced recovery has interrupted the split into group 8.*cancel --help/,
+      splitting("in-doubt", 0),
+    ],
+    [
+      "warning",
+      /would not help: one busy log/,
+      status(three, { overload: { mark: "load", reason: "uneven" } }),
+    ],
+    [
+      "warning",
+      /storage is used, and `GROUPS_MAX`/,
+      status(three, { overload: { mark: "storage", reason: "groups-max" } }),
+    ],
+    ["warning", /node 3 \(region-3\) has not started/, status([member(1), member(2), member(3, unborn)])],
+    ["down", /no leader now: node 1 .* has not started yet/, status([member(1, unborn)], { leader: null })],
+  ])("is %s: %s", (level, text, whole) => {
+    expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
   });
 });

@@ -48,7 +48,7 @@ export const clusters = group("List, create and delete clusters. Each has its ow
       regions: argument("[regions...]", "where its 1, 3, 5 or 7 nodes live; by default as in main", region),
       groups: option(
         "--groups <N>",
-        "how many Raft groups share its logs: 1, 2, 4, 8 or 16. It can't be changed later (default: 1)",
+        "how many Raft groups share its logs: 1, 2, 4, 8 or 16. They can split later (default: 1)",
         groupCount,
       ),
     },

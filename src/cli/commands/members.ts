@@ -14,8 +14,8 @@ import { connect } from "../connect.ts";
 import { Failure, misuse, sentenceOf } from "../failure.ts";
 import { answer, confirmByName, say } from "../output.ts";
 
-/** The pause between two requests for the status while the members change, ms. */
-const pollMs = 500;
+/** The pause between two requests for the status while a command waits for a change, ms. */
+export const pollMs = 500;
 
 export const members = group("Add, remove and replace nodes while the cluster serves.", {
   add: command({
@@ -59,7 +59,7 @@ export const members = group("Add, remove and replace nodes while the cluster se
 });
 
 /** The status of a cluster. Throws `Failure` at a limit of the account: it may last for hours, and each poll uses up more. */
-async function statusOf(cluster: Cluster, group: string | undefined): Promise<ClusterStatus> {
+export async function statusOf(cluster: Cluster, group: string | undefined): Promise<ClusterStatus> {
   const status = await cluster.status({ group });
   if (status.accountLimit !== undefined) throw new Failure(healthOf(status).text);
   return status;
@@ -211,6 +211,7 @@ export const recover = command({
       ),
     );
     if (status.group !== undefined) say(groupWarning);
+    if (status.split !== undefined && status.split.step !== "clearing") say(splitWarning(status.split.into));
     await confirmByName(status.name, confirm);
     const recovered = await cluster.recover(survivor.id, { lost, acceptDataLoss: true, group });
     const where = status.group === undefined ? "" : ` --group ${status.group}`;
@@ -221,6 +222,9 @@ export const recover = command({
 
 const groupWarning =
   "This group may also lose what it knows of new forks in other groups, of subscriptions, and of tenants' limits. Stop your writers until you have repaired that: see docs/explanation/scaling.md.";
+
+const splitWarning = (into: string): string =>
+  `The split into group ${into} will be in doubt: the logs that were to move wait until the nodes of that group answer. \`timberline status\` shows it, and what to do.`;
 
 /** The chosen node, or else the node with the newest log: the highest last term, and then the most entries. */
 function survivorOf({ members }: ClusterStatus, node: number | undefined): ClusterMember {

@@ -14,6 +14,7 @@ import {
   worstIn,
 } from "../../wording/health.ts";
 import { elsewhere, misplacedText, permissionsText, signedPermissions } from "../../wording/settings.ts";
+import { progressIn } from "../../wording/splits.ts";
 import { span } from "../../wording/text.ts";
 import { command, globalOptions, groupOption, option } from "../command.ts";
 import { type Client, connect } from "../connect.ts";
@@ -38,7 +39,7 @@ export const status = command({
       const now = { index, at: performance.now() };
       const rate = before && Math.round(((now.index - before.index) * 1_000) / (now.at - before.at));
       if (watch && process.stdout.isTTY && !globalOptions.json) console.clear();
-      await answer(status, () => statusText(status, rate));
+      await answer(status, () => withSplits(statusText(status, rate), groupsIn(status)));
       if (!watch) return;
       before = now;
       await setTimeout(everyMs);
@@ -46,14 +47,12 @@ export const status = command({
   },
 });
 
-export const groups = command({
-  about: "List the Raft groups of a cluster. Each has its own leader and nodes, and a share of the logs.",
-  async run() {
-    await answer(groupsIn(await connect().timberline.cluster().status()), groupsText);
-  },
-});
+/** A text, followed by the splits that are under way in these groups. */
+export const withSplits = (text: string, groups: readonly GroupSummary[]): string =>
+  [text, ...progressIn(groups)].join("\n\n");
 
-function groupsText(groups: readonly GroupSummary[]): string {
+/** A table of groups. */
+export function groupsText(groups: readonly GroupSummary[]): string {
   const rows = groups.map((group) => {
     const { level, leader, state, storage, silent } = groupFacts(group);
     return [group.id, leader, group.term, styled(colours[level], state), storage, silent];

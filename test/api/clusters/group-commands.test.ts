@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Program } from "../../cli/program.ts";
 import type { Harness } from "../harness.ts";
-import { fourGroups, stop } from "./four-groups.ts";
+import { fourGroups, report, stop } from "./four-groups.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -52,6 +52,30 @@ test("`members move` replaces a region in all groups, and a second run does what
   expect(second).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Group \w: [^\n]*\n$/) });
   const members = ["wnam", "enam", "eeur"].map((region) => ({ region }));
   expect((await api.send("GET", "/v1/clusters/main")).json.groups).toMatchObject(Array(4).fill({ members }));
+});
+
+test("`recover` tells of a split that will be in doubt, and `groups cancel` asks before it gives that split up", async () => {
+  const api = await fourGroups();
+  const program = await programFor(api);
+  const split = { at: 0xa000, regions: ["oc"], since: 0, waitsFor: [1] };
+  report(api, "main~8", { split: { ...split, step: "founding" } });
+  stop(api, "main~8", 1, 3);
+  const recovered = await program.run("recover", "--group", "8", "--confirm", "main");
+  expect(recovered.stderr).toContain("The split into group a will be in doubt");
+  report(api, "main~8", { split: { ...split, step: "in-doubt" } });
+  const ask = vi
+    .spyOn(api.nodes, "ask")
+    .mockResolvedValue({ answer: { kind: "split", at: split.at }, members: null });
+  expect(await program.run("groups", "cancel")).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(/Group a would be given up.*Nothing was done/s),
+  });
+  expect(ask).not.toHaveBeenCalled();
+  expect((await program.run("groups", "cancel", "--confirm", "main")).code).toBe(0);
+  expect(ask.mock.lastCall?.slice(0, 2)).toMatchObject([
+    { cluster: "main~8" },
+    { kind: "split", cancel: { at: split.at, acceptsLoss: true } },
+  ]);
 });
 
 test("`clusters create --groups` makes a cluster with that many groups", async () => {
