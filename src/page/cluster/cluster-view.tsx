@@ -8,6 +8,7 @@ import { type Column, clockOf, Fact, Failure, Table, Time } from "../widgets.tsx
 import { changesBetween, withElections } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
 import { Members, withPaces } from "./members.tsx";
+import { SplitGroup, SplitProgress } from "./splits.tsx";
 import { WorldMap } from "./world-map.tsx";
 
 interface Change {
@@ -29,15 +30,21 @@ export function ClusterView() {
   const changes = useChanges(status, group);
   const elections = useElections(status, group);
   const paces = usePaces(status, group);
-  const add = status && <AddMember status={status} />;
+  const actions = status && (
+    <>
+      <AddMember status={status} />
+      <SplitGroup status={status} />
+    </>
+  );
   return (
     <>
       <div class="row">
         <h1 class="grow">Cluster {whole?.name}</h1>
-        {whole?.groups === undefined && add}
+        {whole?.groups === undefined && actions}
       </div>
       <Failure of={error ?? chosen.error} />
       <Verdict elections={elections.length} />
+      <SplitProgress />
       {whole?.groups && (
         <>
           <h2>{whole.groups.length} groups</h2>
@@ -45,7 +52,7 @@ export function ClusterView() {
           <div class="row">
             <h2 class="grow">The nodes of group {group}</h2>
             <GroupChoice />
-            {add}
+            {actions}
           </div>
         </>
       )}

@@ -106,7 +106,7 @@ export class Reading {
   constructor(text: string, group = "0") {
     this.group = group;
     const samples = [...text.matchAll(/^timberline_node_(\w+)\{(.*\bnode="(\d+)".*)\} (\S+)$/gm)];
-    const own = samples.filter(([line]) => (/\bgroup="(\w)"/.exec(line)?.[1] ?? "0") === group);
+    const own = samples.filter(([line]) => (/\bgroup="(\w+)"/.exec(line)?.[1] ?? "0") === group);
     const lines = own.map(
       ([, name = "", labels = "", node = "", value]): Line => ({
         name,
