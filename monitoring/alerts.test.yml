@@ -32,6 +32,7 @@ tests:
       - { eval_time: 25m, alertname: TimberlineUnsteadyLeadership }
       - { eval_time: 50m, alertname: TimberlineSlowAppends }
       - { eval_time: 50m, alertname: TimberlineOverloaded }
+      - { eval_time: 50m, alertname: TimberlineGroupHasSplit }
       - { eval_time: 50m, alertname: TimberlineStorageFillsUp }
       - { eval_time: 50m, alertname: TimberlineStorageAlmostFull }
       - { eval_time: 50m, alertname: TimberlineStorageFull }
@@ -150,6 +151,68 @@ tests:
             exp_annotations:
               summary: The storage of the cluster main is full and it refuses records, so trim or delete logs.
               runbook: docs/guides/incidents.md#storage-is-full
+
+  - name: the first split and a later one are told for a while, but not a new cluster or a group that was out of sight
+    interval: 1m
+    input_series:
+      - { series: 'timberline_node_up{cluster="main",node="1",region="weur"}', values: "1x19 stale" }
+      - { series: 'timberline_node_up{cluster="main",group="0",node="1",region="weur"}', values: "_x20 1x70" }
+      - { series: 'timberline_groups{cluster="main"}', values: "_x20 2x29 3x40" }
+      - { series: 'timberline_node_up{cluster="new",group="0",node="1",region="weur"}', values: "_x20 1x70" }
+      - { series: 'timberline_groups{cluster="new"}', values: "_x20 8x14 4x4 8x50" }
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: TimberlineGroupHasSplit
+        exp_alerts:
+          - exp_labels: { severity: info, cluster: main }
+            exp_annotations:
+              summary: A group of the cluster main has split, so see whether you expect the load and the cost of 2 groups.
+              runbook: docs/guides/incidents.md#a-group-has-split
+      - { eval_time: 45m, alertname: TimberlineGroupHasSplit }
+      - eval_time: 52m
+        alertname: TimberlineGroupHasSplit
+        exp_alerts:
+          - exp_labels: { severity: info, cluster: main }
+            exp_annotations:
+              summary: A group of the cluster main has split, so see whether you expect the load and the cost of 3 groups.
+              runbook: docs/guides/incidents.md#a-group-has-split
+
+  - name: a long copy is normal, but not a long founding, a doubt, or a group that can't split
+    interval: 1m
+    input_series:
+      - { series: 'timberline_group_split_step_seconds{cluster="main",group="0",into="2",step="copying"}', values: "0+60x30" }
+      - { series: 'timberline_group_split_step_seconds{cluster="main",group="4",into="6",step="founding"}', values: "0+60x30" }
+      - { series: 'timberline_group_split_step_seconds{cluster="main",group="8",into="a",step="in-doubt"}', values: "0+60x30" }
+      - { series: 'timberline_group_overloaded{cluster="main",group="c",mark="load",reason="uneven"}', values: "1x30" }
+      - { series: 'timberline_group_overloaded{cluster="eu",group="0",mark="storage",reason="groups-max"}', values: "1x30" }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: TimberlineSplitIsStuck }
+      - eval_time: 20m
+        alertname: TimberlineSplitIsStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, group: 4, into: 6, step: founding }
+            exp_annotations:
+              summary: The split of group 4 of main has been founding for 20m 0s, so see which node it waits for.
+              runbook: docs/guides/incidents.md#a-split-is-stuck
+      - eval_time: 2m
+        alertname: TimberlineSplitInDoubt
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: main, group: 8, into: a, step: in-doubt }
+            exp_annotations:
+              summary: A forced recovery has interrupted the split of group 8 of main, so bring back the nodes of group a.
+              runbook: docs/guides/incidents.md#a-split-is-in-doubt
+      - { eval_time: 10m, alertname: TimberlineCannotSplit }
+      - eval_time: 20m
+        alertname: TimberlineCannotSplit
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, group: c, mark: load, reason: uneven }
+            exp_annotations:
+              summary: Group c of main is over its mark of load and does not split, so spread what its largest or busiest log gets over more logs.
+              runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
+          - exp_labels: { severity: warning, cluster: eu, group: 0, mark: storage, reason: groups-max }
+            exp_annotations:
+              summary: Group 0 of eu is over its mark of storage and does not split, so raise GROUPS_MAX or use another cluster.
+              runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
 
   - name: a damaged row is not replaced
     interval: 1m

@@ -68,6 +68,40 @@ groups:
           summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} refuses requests ({{ $labels.reason }}), so send less, send larger batches, or move logs to another cluster.
           runbook: docs/guides/incidents.md#appends-are-slow-or-refused
 
+      # A cluster with one group has no `timberline_groups`, so it counts as 1 if its nodes were there.
+      - alert: TimberlineGroupHasSplit
+        expr: |
+          max by (cluster) (timberline_groups)
+          > (max by (cluster) (max_over_time(timberline_groups[1h] offset 15m)) or group by (cluster) (timberline_node_up offset 15m))
+        labels: { severity: info }
+        annotations:
+          summary: A group of the cluster {{ $labels.cluster }} has split, so see whether you expect the load and the cost of {{ $value }} groups.
+          runbook: docs/guides/incidents.md#a-group-has-split
+
+      - alert: TimberlineSplitIsStuck
+        expr: timberline_group_split_step_seconds{step="founding"} > 60 or timberline_group_split_step_seconds{step=~"copying|clearing"} > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The split of group {{ $labels.group }} of {{ $labels.cluster }} has been {{ $labels.step }} for {{ $value | humanizeDuration }}, so see which node it waits for.
+          runbook: docs/guides/incidents.md#a-split-is-stuck
+
+      - alert: TimberlineSplitInDoubt
+        expr: timberline_group_split_step_seconds{step="in-doubt"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A forced recovery has interrupted the split of group {{ $labels.group }} of {{ $labels.cluster }}, so bring back the nodes of group {{ $labels.into }}.
+          runbook: docs/guides/incidents.md#a-split-is-in-doubt
+
+      - alert: TimberlineCannotSplit
+        expr: timberline_group_overloaded == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.group }} of {{ $labels.cluster }} is over its mark of {{ $labels.mark }} and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}raise GROUPS_MAX or use another cluster{{ end }}.
+          runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
+
       - alert: TimberlineSubscriptionFails
         expr: time() - timberline_subscription_failing_since_timestamp_seconds > 600
         labels: { severity: warning }

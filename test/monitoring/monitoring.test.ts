@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import { untilServed } from "../../src/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { appendText, createLog, readFrom } from "../cluster/requests.ts";
 
@@ -18,7 +19,17 @@ beforeAll(async () => {
     body: '{"position":0}',
   });
   text = await (await fetch(new URL("/metrics?consumers=watched&tenants=w", cluster.url))).text();
-  for (const [, name = "", type = ""] of text.matchAll(/^# TYPE (\w+) (\w+)$/gm)) types.set(name, type);
+  // The metrics of groups appear with the first split.
+  await untilServed(new URL("/v1/clusters/main/groups/0/splits", cluster.url), { method: "POST" });
+  const all = await vi.waitFor(
+    async () => {
+      const later = await (await fetch(new URL("/metrics", cluster.url))).text();
+      expect(later).toContain("timberline_groups");
+      return text + later;
+    },
+    { timeout: 60_000, interval: 200 },
+  );
+  for (const [, name = "", type = ""] of all.matchAll(/^# TYPE (\w+) (\w+)$/gm)) types.set(name, type);
 });
 
 const contentOf = (path: string): string => readFileSync(path, "utf8");
