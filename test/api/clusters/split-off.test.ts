@@ -115,3 +115,13 @@ test("the list of very many clusters stays within the bound on calls", async () 
   expect((await api.sibling().send("GET", "/v1/clusters")).json.clusters.at(-1).groups).toBe(16);
   expect(status.mock.calls.length).toBeLessThanOrEqual(300);
 });
+
+test("a split in doubt is cancelled only by a request that accepts the loss", async () => {
+  const api = await afterSplits();
+  const answer = { kind: "split-refused", reason: "in-doubt" } as const;
+  const ask = vi.spyOn(api.nodes, "ask").mockResolvedValue({ answer, members: null });
+  const detail = expect.stringContaining("accept_data_loss=true");
+  const refused = await api.send("DELETE", `${cluster}/groups/c/splits/e`);
+  expect(refused).toMatchObject(problem(409, "split-refused", { detail }));
+  expect(ask.mock.lastCall?.[1]).toMatchObject({ cancel: { at: 0xe000, acceptsLoss: false } });
+});

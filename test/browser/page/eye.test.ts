@@ -32,7 +32,7 @@ beforeAll(async () => {
 
 /** Each view, what must be there before one looks, and the names of its dialogs. */
 const places: readonly (readonly [address: string, shows: string, dialogs: readonly string[]])[] = [
-  ["cluster", "tbody tr", ["Add a node", "Make leader", "Replace", "Remove"]],
+  ["cluster", "tbody tr", ["Add a node", "Split", "Make leader", "Replace", "Remove"]],
   ["logs", "tbody tr", ["New log"]],
   [
     `logs/${encodeURIComponent(longName)}`,
