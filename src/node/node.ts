@@ -14,8 +14,14 @@ import type { Message } from "../raft/messages.ts";
 import { committedConfiguration } from "../raft/state.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
-import type { Offspring } from "../transport/calls.ts";
-import type { Answer, FoundAnswer, FoundRequest, Members, Request } from "../transport/protocol.ts";
+import type {
+  Answer,
+  FoundAnswer,
+  FoundRequest,
+  Members,
+  Offspring,
+  Request,
+} from "../transport/protocol.ts";
 import type { MemberMeasures, PeerStatus, Status } from "../transport/status.ts";
 import { Founding } from "./groups/founding.ts";
 import type { Host } from "./host.ts";

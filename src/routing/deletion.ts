@@ -1,9 +1,9 @@
 import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf } from "../log/slot.ts";
-import type { Deletion, Offspring } from "../transport/calls.ts";
+import type { Deletion } from "../transport/calls.ts";
 import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliverer.ts";
-import type { NodeAddress } from "../transport/protocol.ts";
+import type { NodeAddress, Offspring } from "../transport/protocol.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll, survey } from "./bootstrap.ts";
 import { type Cluster, groupsOf, splitOff } from "./cluster.ts";

@@ -1,5 +1,5 @@
 import { MAIN } from "../http/scope.ts";
-import { clusterNameOf, firstSlotOf, groupNameAt, SLOTS, type Slots } from "../log/slot.ts";
+import { clusterNameOf, firstSlotOf, groupNameAt } from "../log/slot.ts";
 import type { Cut } from "../log/splits.ts";
 import { type ConfigurationMark, compareMarks } from "../raft/configuration.ts";
 import { toIndex } from "../raft/types.ts";
@@ -155,15 +155,6 @@ export class Roster {
   /** Whether the cluster is known to have more than one group. */
   hasSeveral(cluster: Cluster): boolean {
     return (this.groups(cluster)?.length ?? 1) > 1;
-  }
-
-  /** The slots of a group, as far as its splits are known. */
-  slots(group: Cluster): Slots {
-    const from = firstSlotOf(group.name);
-    const later = (this.groups(group) ?? [])
-      .map(({ name }) => firstSlotOf(name))
-      .filter((slot) => slot > from);
-    return { from, until: later[0] ?? SLOTS };
   }
 
   /** The same group, with the true number of the bootstrap's groups, once one of its nodes has answered. */

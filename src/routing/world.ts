@@ -3,8 +3,8 @@ import type { AppEnv, Env } from "../http/env.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "../transport/answers.ts";
-import type { Deletion, Offspring } from "../transport/calls.ts";
-import type { Carried, NodeAddress, Reply, Request } from "../transport/protocol.ts";
+import type { Deletion } from "../transport/calls.ts";
+import type { Carried, NodeAddress, Offspring, Reply, Request } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
 import { type Place, placeOf } from "./regions.ts";
 

@@ -4,7 +4,8 @@ import type { Node } from "../node/node.ts";
 import { NodeObject } from "../node/object/durable-object.ts";
 import type { SocketFace } from "../node/object/socket-face.ts";
 import type { FanOutOptions } from "../node/reading/fan-out.ts";
-import type { Deletion, Offspring } from "../transport/calls.ts";
+import type { Deletion } from "../transport/calls.ts";
+import type { Offspring } from "../transport/protocol.ts";
 
 const tailOptions: FanOutOptions = {
   pageRecords: 1_000,

@@ -1,13 +1,11 @@
 /// <reference lib="esnext.typedarrays" />
 
 import { isRefused } from "../log/outcome.ts";
-import type { Cut } from "../log/splits.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
-import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "./answers.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
-import type { Answer, Failure, FailureReason, NodeAddress, Reply, Request } from "./protocol.ts";
+import type { Answer, Failure, FailureReason, NodeAddress, Offspring, Reply, Request } from "./protocol.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
 import type { Status } from "./status.ts";
 import { type After, Clocks } from "./time.ts";
@@ -163,14 +161,6 @@ export interface Deletion {
   readonly eraseAt: number | null;
   /** The nodes erase their storage now: nobody can take the cluster back any more. */
   readonly isErased: boolean;
-}
-
-/** The nodes that came after the first ones of a group, as far as one of its nodes knows. The catalogue does not name them. */
-export interface Offspring {
-  /** The nodes that were added to the group, removed ones included. */
-  readonly added: readonly NodeId[];
-  /** The group's own splits, at any step. Even the nodes of a cancelled plan may hold rows. */
-  readonly splits: readonly Cut[];
 }
 
 /**

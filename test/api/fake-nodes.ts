@@ -19,13 +19,14 @@ import type { AskOptions, Nodes } from "../../src/routing/world.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
-import type { Deletion, Offspring } from "../../src/transport/calls.ts";
+import type { Deletion } from "../../src/transport/calls.ts";
 import type {
   Answer,
   Failure,
   FailureReason,
   Members,
   NodeAddress,
+  Offspring,
   OutcomeAnswer,
   QueryRequest,
   Reply,

@@ -35,7 +35,7 @@ export const splitGroup = route({
 const pollMs = 500;
 
 /**
- * Wakes a group, and waits for its clearing for at most half of the time. A group is born asleep, and clears only once it is awake.
+ * Wakes a group, and waits for its clearing for at most half of the time. A group is born asleep, and clears a moment later.
  * Until then it would refuse to split.
  */
 async function finishClearing(at: Visit): Promise<void> {
@@ -126,7 +126,7 @@ export function growthOf({ leader, statuses, configuration }: Survey): z.infer<t
     statuses.find(({ split, identity }) => split && configuration && isMember(configuration, identity.id));
   if (teller === undefined) return {};
   const { overload, clock, asleep } = teller;
-  // A new group sleeps until its first request, and clears then. Nothing is under way meanwhile.
+  // A new group is born asleep, and its alarm wakes it to clear. Nothing is under way meanwhile.
   const split = asleep && teller.split?.step === "clearing" ? undefined : teller.split;
   return {
     ...(split && {

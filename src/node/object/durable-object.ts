@@ -7,16 +7,9 @@ import type { Storage } from "../../storage/contract.ts";
 import { Ballast, type Database, isFullError } from "../../storage/database.ts";
 import { SqliteStorage } from "../../storage/sqlite.ts";
 import { accountLimitIn } from "../../transport/account-limit.ts";
-import {
-  bodyInHeaders,
-  type Deletion,
-  inHeaders,
-  type Offspring,
-  pathOf,
-  paths,
-} from "../../transport/calls.ts";
+import { bodyInHeaders, type Deletion, inHeaders, pathOf, paths } from "../../transport/calls.ts";
 import { decodeMessages, encodeMessages } from "../../transport/message-codec.ts";
-import type { Answer } from "../../transport/protocol.ts";
+import type { Answer, Offspring } from "../../transport/protocol.ts";
 import { decodeCall, encodeReply } from "../../transport/request-codec.ts";
 import type { Status } from "../../transport/status.ts";
 import type { Host } from "../host.ts";
