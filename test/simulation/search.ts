@@ -1,14 +1,18 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { RunReport } from "./summary.ts";
+import type { Run, Task } from "./summary.ts";
 
 export const seedsFrom = (from: number, count: number): readonly number[] =>
   Array.from({ length: count }, (_, i) => from + i);
+
+/** The program of a thread that simulates splits. */
+export const splitsProgram = new URL("./splits/search-worker.ts", import.meta.url);
 
 interface SearchOptions {
   readonly events: number;
   readonly jobs: number;
   readonly stopAtFirst: boolean;
+  readonly readable?: boolean;
   /** The program of each thread: by default `search-worker.ts` of this project. */
   readonly program?: string | URL;
 }
@@ -16,8 +20,14 @@ interface SearchOptions {
 /** Runs seeds on several threads, to the end or to the first finding. */
 export async function search(
   seeds: Iterable<number>,
-  { events, jobs, stopAtFirst, program = new URL("./search-worker.ts", import.meta.url) }: SearchOptions,
-  report: (run: RunReport) => void,
+  {
+    events,
+    jobs,
+    stopAtFirst,
+    readable = false,
+    program = new URL("./search-worker.ts", import.meta.url),
+  }: SearchOptions,
+  report: (run: Run) => void,
 ): Promise<void> {
   const left = Iterator.from(seeds);
   let isOver = false;
@@ -25,8 +35,8 @@ export async function search(
     const worker = new Worker(program);
     try {
       for (const seed of left) {
-        worker.postMessage({ seed, events });
-        const [run] = (await once(worker, "message")) as [RunReport];
+        worker.postMessage({ seed, events, readable } satisfies Task);
+        const [run] = (await once(worker, "message")) as [Run];
         if (!isOver) report(run);
         isOver ||= stopAtFirst && run.finding !== null;
         if (isOver) return;

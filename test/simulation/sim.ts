@@ -1,8 +1,7 @@
 import { availableParallelism } from "node:os";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
-import { defaultEvents, replayCommand } from "./replay-command.ts";
-import { search, seedsFrom } from "./search.ts";
-import { simulate } from "./simulate.ts";
+import { defaultEvents, replayCommand, splitEvents } from "./replay-command.ts";
+import { search, seedsFrom, splitsProgram } from "./search.ts";
 import { Summary } from "./summary.ts";
 
 const SEEDS = "1000";
@@ -12,9 +11,10 @@ const USAGE = `Usage: npm run sim -- [options]
 Simulates one cluster for each seed, with its clients and faults, and checks every step. Prints how often each fault
 struck. Exits with 1 if something was wrong, and says how to see that seed again.
 
+  --splits       Simulates several groups that split, instead of one group
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
-  --events N     The events of a seed before its faults end (default ${defaultEvents})
+  --events N     The events of a seed before its faults end (default ${defaultEvents}; with --splits ${splitEvents})
   --jobs N       The number of threads (default: one for each core)
   --trace        Prints all that happens, on one thread
   --first        Stops at the first finding
@@ -25,9 +25,10 @@ const natural = (name: string, text: string): number => integerOption(name, text
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
     options: {
+      splits: { type: "boolean", default: false },
       seeds: { type: "string", default: SEEDS },
       from: { type: "string", default: "1" },
-      events: { type: "string", default: String(defaultEvents) },
+      events: { type: "string" },
       jobs: { type: "string", default: String(availableParallelism()) },
       trace: { type: "boolean", default: false },
       first: { type: "boolean", default: false },
@@ -36,28 +37,27 @@ await runProgram(USAGE, async () => {
   const range = {
     from: natural("from", values.from),
     seeds: natural("seeds", values.seeds),
-    events: natural("events", values.events),
+    events: natural("events", values.events ?? String(values.splits ? splitEvents : defaultEvents)),
   };
   const summary = new Summary();
+  const { trace: readable, splits, first: stopAtFirst } = values;
+  const jobs = readable ? 1 : natural("jobs", values.jobs);
+  const options = {
+    events: range.events,
+    jobs,
+    stopAtFirst,
+    readable,
+    ...(splits && { program: splitsProgram }),
+  };
 
-  if (values.trace) {
-    for (let seed = range.from; seed < range.from + range.seeds; seed++) {
-      const run = simulate(seed, range.events, true);
-      console.log(run.lines.join("\n"));
-      console.log(`seed ${seed}: trace ${run.traceHash}, ${run.finding ?? "nothing found"}`);
-      summary.add(run);
-    }
-  } else {
-    await search(
-      seedsFrom(range.from, range.seeds),
-      { events: range.events, jobs: natural("jobs", values.jobs), stopAtFirst: values.first },
-      (run) => {
-        summary.add(run);
-        if (run.finding !== null)
-          console.log(`seed ${run.seed}: ${run.finding}\n  ${replayCommand(run.seed, range.events)}`);
-      },
-    );
-  }
+  await search(seedsFrom(range.from, range.seeds), options, (run) => {
+    const { seed, lines, traceHash, finding } = run;
+    summary.add(run);
+    if (readable)
+      console.log(`${lines.join("\n")}\nseed ${seed}: trace ${traceHash}, ${finding ?? "nothing found"}`);
+    else if (finding !== null)
+      console.log(`seed ${seed}: ${finding}\n  ${replayCommand(seed, range.events, splits)}`);
+  });
 
   console.log(summary.table());
   console.log(summary.line());

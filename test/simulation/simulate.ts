@@ -8,6 +8,7 @@ import { Finding } from "./checks/finding.ts";
 import { Oracle } from "./checks/oracle.ts";
 import { Histories } from "./clients/history.ts";
 import { startClients } from "./clients/workload.ts";
+import type { Run } from "./summary.ts";
 import { Adversary } from "./world/adversary.ts";
 import { Bucket } from "./world/bucket.ts";
 import { drawPlan } from "./world/draw-plan.ts";
@@ -19,19 +20,6 @@ import { Random } from "./world/random.ts";
 import { Scheduler } from "./world/scheduler.ts";
 import { Marks, Trace } from "./world/trace.ts";
 import type { World } from "./world/world.ts";
-
-/** The result of one seed. */
-export interface Run {
-  readonly seed: number;
-  readonly events: number;
-  /** Null: nothing was wrong. */
-  readonly finding: string | null;
-  /** Equal for equal seed, number of events and code. */
-  readonly traceHash: string;
-  /** Only when asked for. */
-  readonly lines: readonly string[];
-  readonly marks: ReadonlyMap<string, number>;
-}
 
 /** Runs a cluster, its clients and its faults for about `events` events, then heals it and judges. */
 export function simulate(seed: number, events: number, readable = false): Run {

@@ -1,4 +1,23 @@
-import type { Run } from "./simulate.ts";
+/** What a thread gets for each seed. */
+export interface Task {
+  readonly seed: number;
+  readonly events: number;
+  /** Whether the run keeps the lines of its trace. */
+  readonly readable: boolean;
+}
+
+/** The result of one seed. */
+export interface Run {
+  readonly seed: number;
+  readonly events: number;
+  /** Null: nothing was wrong. */
+  readonly finding: string | null;
+  /** Equal for equal seed, number of events and code. */
+  readonly traceHash: string;
+  /** Only when asked for. */
+  readonly lines: readonly string[];
+  readonly marks: ReadonlyMap<string, number>;
+}
 
 /** What the search gets to know of a run. */
 export type RunReport = Pick<Run, "seed" | "events" | "finding" | "marks">;

@@ -3,8 +3,9 @@ import { expect, test } from "vitest";
 import { mutants as chaosMutants } from "../../chaos/mutants/mutant-list.ts";
 import { deletionMutants } from "./deletion-mutants.ts";
 import { mutants } from "./mutant-list.ts";
+import { splitMutants } from "./split-mutants.ts";
 
-test.each([...mutants, ...deletionMutants, ...chaosMutants])(
+test.each([...mutants, ...splitMutants, ...deletionMutants, ...chaosMutants])(
   "the fault still applies: $name",
   ({ file, original, fault }) => {
     const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");

@@ -1,16 +1,17 @@
 import { spawnSync } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
-import { defaultEvents } from "../replay-command.ts";
+import { defaultEvents, splitEvents } from "../replay-command.ts";
 import { search } from "../search.ts";
-import { simulate } from "../simulate.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import { deletionMutants, type TestedMutant } from "./deletion-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
+import { type SplitMutant, splitMutants } from "./split-mutants.ts";
 
 const seedsMax = 5_000;
 
@@ -23,30 +24,39 @@ Faults in code that the simulator does not run must fail their tests instead.
   --only REGEX   Only the faults whose names match
   --help         Show this`;
 
-/** The first seed that finds something in a copy, and how many seeds ran. */
-async function searchIn({ directory }: MutatedCopy, seeds: Iterable<number>) {
+const root = fileURLToPath(new URL("../../../", import.meta.url));
+
+const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
+
+/** The first seed that finds something in a copy of the project, and how many seeds ran. `mutant` chooses the simulation. */
+async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<number>) {
   const runs: RunReport[] = [];
-  const program = join(directory, "test/simulation/search-worker.ts");
-  const options = { events: defaultEvents, jobs: availableParallelism(), stopAtFirst: true, program };
-  await search(seeds, options, (run) => runs.push(run));
+  // The remembered seed of a fault of splits usually finds it, so a second thread would only waste time.
+  const [folder, events, jobs] = hasSplits(mutant)
+    ? ["splits", splitEvents, 1]
+    : ["", defaultEvents, availableParallelism()];
+  const program = join(directory, "test/simulation", folder, "search-worker.ts");
+  await search(seeds, { events, jobs, stopAtFirst: true, program }, (run) => runs.push(run));
   return { found: runs.find(({ finding }) => finding !== null), count: runs.length };
 }
 
 /** Seeds that suit the fault. */
-function* seedsFor({ suits = () => true }: Mutant): Generator<number> {
-  for (let seed = 1; ; seed++) if (suits(drawPlan(seed))) yield seed;
+function* seedsFor(mutant: Mutant): Generator<number> {
+  const { suits = () => true } = mutant;
+  for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++) if (suits(drawPlan(seed))) yield seed;
 }
 
 /** Whether the simulator finds the fault, by a seed that finds nothing without it. */
 async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
   const takeOut = copy.put(mutant);
-  const { found, count } = await searchIn(copy, seedsFor(mutant).take(seedsMax)).finally(takeOut);
+  const seeds = seedsFor(mutant).take(seedsMax);
+  const { found, count } = await searchIn(copy.directory, mutant, seeds).finally(takeOut);
   const text = found === undefined ? "nothing found" : `seed ${found.seed}: ${found.finding?.slice(0, 80)}`;
   console.log(`${mutant.name.padEnd(72)} ${String(count).padStart(5)}  ${text}`);
   if (found === undefined) return false;
-  const { finding } = simulate(found.seed, defaultEvents);
-  if (finding !== null) console.log(`  without the fault: ${finding}`);
-  return finding === null;
+  const { found: without } = await searchIn(root, mutant, [found.seed]);
+  if (without !== undefined) console.log(`  without the fault: ${without.finding}`);
+  return without === undefined;
 }
 
 /** Whether the tests of alarms pass without the fault, and fail with it. */
@@ -75,12 +85,13 @@ function failsTests(mutant: TestedMutant): boolean {
 await runProgram(USAGE, async () => {
   const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
   const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
-  const [chosen, tested] = [mutants.filter(isChosen), deletionMutants.filter(isChosen)];
+  const simulated = [...mutants, ...splitMutants];
+  const [chosen, tested] = [simulated.filter(isChosen), deletionMutants.filter(isChosen)];
   const copy = new MutatedCopy();
   let isRight = true;
   try {
     // All texts first, so that a stale one shows at once.
-    for (const mutant of mutants) copy.checkApplies(mutant);
+    for (const mutant of simulated) copy.checkApplies(mutant);
     console.log(`${"fault".padEnd(72)} seeds  finding`);
     for (const mutant of chosen) if (!(await hunt(copy, mutant))) isRight = false;
     for (const mutant of tested) if (!failsTests(mutant)) isRight = false;

@@ -1,20 +1,20 @@
 import type { Timer } from "./scheduler.ts";
 import type { WallClock } from "./wall-clock.ts";
-import type { World } from "./world.ts";
+import type { Surroundings } from "./world.ts";
 
 /** Alarms that are due at once still take a moment, as they do on the platform. */
 const alarmMsMin = 0.1;
 
 /** The one alarm of an object, as the platform keeps it. It outlives a crash. It may ring late, twice, or never. */
 export class Alarm {
-  readonly #world: World;
+  readonly #world: Surroundings;
   readonly #clock: WallClock;
   readonly #ring: () => void;
   #set: { readonly timer: Timer; readonly at: number } | null = null;
   /** While the object is down, nothing rings before this. */
   #notBefore = 0;
 
-  constructor(world: World, clock: WallClock, ring: () => void) {
+  constructor(world: Surroundings, clock: WallClock, ring: () => void) {
     this.#world = world;
     this.#clock = clock;
     this.#ring = ring;

@@ -1,6 +1,6 @@
 import type { ObjectStore } from "../../../src/node/host.ts";
 import { withWrongBit } from "./damage.ts";
-import type { World } from "./world.ts";
+import type { Surroundings } from "./world.ts";
 
 /** Names on one page of a list. */
 const pageMax = 5;
@@ -13,12 +13,12 @@ interface Way {
 
 /** The archive: objects that outlive all machines. Calls come late or never, happen twice, and their answers get lost. */
 export class Bucket {
-  readonly #world: World;
+  readonly #world: Surroundings;
   readonly objects = new Map<string, Uint8Array>();
   /** Objects that were there once, for readers of an older state of the logs. */
   readonly removed = new Map<string, Uint8Array>();
 
-  constructor(world: World) {
+  constructor(world: Surroundings) {
     this.#world = world;
   }
 

@@ -1,7 +1,7 @@
-import type { World } from "./world.ts";
+import type { Surroundings } from "./world.ts";
 
 /** From time to time no client asks for anything for a while. */
-export function startLulls(world: World): void {
+export function startLulls(world: Surroundings): void {
   const { random, scheduler, plan } = world;
   const { lullEveryMs, lullMsMax } = plan.clients;
   if (lullEveryMs === 0) return;

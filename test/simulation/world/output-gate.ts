@@ -1,6 +1,9 @@
 import type { Disk } from "./disk.ts";
 import type { Timer } from "./scheduler.ts";
-import type { World } from "./world.ts";
+import type { Surroundings } from "./world.ts";
+
+/** What the gate must know of a disk. */
+type Units = Pick<Disk, "unit" | "durableUnit" | "markNextDurable">;
 
 interface Held {
   /** It leaves once this unit is on disk. */
@@ -13,14 +16,14 @@ interface Held {
  * for no others.
  */
 export class OutputGate {
-  readonly #disk: Disk;
-  readonly #world: World;
+  readonly #disk: Units;
+  readonly #world: Surroundings;
   readonly #runStep: (done: () => void) => void;
   #held: Held[] = [];
   #syncs: Held[] = [];
   #flush: Timer | null = null;
 
-  constructor(disk: Disk, world: World, runStep: (done: () => void) => void) {
+  constructor(disk: Units, world: Surroundings, runStep: (done: () => void) => void) {
     this.#disk = disk;
     this.#world = world;
     this.#runStep = runStep;

@@ -1,4 +1,4 @@
-import type { World } from "./world.ts";
+import type { Surroundings } from "./world.ts";
 
 /** The wall clock of every node begins near this. */
 const epochMs = 1_700_000_000_000;
@@ -8,11 +8,11 @@ const roundingMs = 0.001;
 
 /** A node's wall clock: wrong from the start, too fast or too slow, and at times set forward or back. */
 export class WallClock {
-  readonly #world: World;
+  readonly #world: Surroundings;
   #rate: number;
   #offsetMs: number;
 
-  constructor(world: World) {
+  constructor(world: Surroundings) {
     const { drift, jumpMsMax } = world.plan.clock;
     this.#world = world;
     this.#rate = 1 + drift * (2 * world.random.float() - 1);

@@ -17,3 +17,6 @@ export interface World {
   /** Until then no client asks for anything, ms. */
   quietUntil: number;
 }
+
+/** The world without the oracle of one group. The simulation of splits has its own. */
+export type Surroundings = Omit<World, "oracle">;

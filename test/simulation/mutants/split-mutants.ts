@@ -1,0 +1,154 @@
+import type { Mutant } from "./mutant.ts";
+
+/** A known fault that only the simulation of splits can find. */
+export interface SplitMutant extends Mutant {
+  /** A seed that has found it. The search begins there. */
+  readonly seed: number;
+}
+
+const founding = "src/node/groups/founding.ts";
+const splits = "src/node/groups/splits.ts";
+const splitter = "src/node/groups/splitter.ts";
+
+export const splitMutants: readonly SplitMutant[] = [
+  {
+    name: "split: pulled rows may be uncommitted",
+    file: "src/node/reading/replica.ts",
+    original: "this.#splits.pulled(query, upTo)",
+    fault: "this.#splits.pulled(query, this.#raft.state.lastIndex)",
+    seed: 1,
+  },
+  {
+    name: "split: the leader checks its slots by committed entries only",
+    file: splits,
+    original: "split.steps.split <= index",
+    fault: "split.steps.split <= Math.min(index, this.#raft.state.commitIndex)",
+    seed: 6,
+  },
+  {
+    name: "split: a read's slot is checked only when the read arrives",
+    file: "src/node/requests/serve-query.ts",
+    original: "parts.splits.refusal(request, index)",
+    fault: "null",
+    seed: 6,
+  },
+  {
+    name: "split: the rows are released once most new nodes are born",
+    file: splitter,
+    original: "contacts.every((contact) => this.#isFounded(contact))",
+    fault: 'count("born") > contacts.length / 2',
+    seed: 6,
+  },
+  {
+    name: "split: the sweeper ends logs that have moved",
+    file: "src/node/member.ts",
+    original: "isMoved || this.#propose(entry)",
+    fault: "this.#propose(entry)",
+    seed: 2,
+  },
+  {
+    name: "split: a fork's rows are filtered by the slot of its own name",
+    file: splits,
+    original: "hasSlot(slots, slotOfLife(life))",
+    fault: "hasSlot(slots, slotOf(life.name))",
+    seed: 6,
+  },
+  {
+    name: "split: a forced recovery ignores an open plan",
+    file: splits,
+    original: "split.recoveryTerm !== this.#raft.state.configuration.recoveryTerm",
+    fault: "false",
+    seed: 1,
+  },
+  {
+    name: "split: a message of its group starts an unborn node",
+    file: "src/node/node.ts",
+    original: "this.#boot === null || this.#founding !== null",
+    fault: "this.#boot === null",
+    seed: 10,
+  },
+  {
+    name: "split: a new node's snapshot mark is its last entry",
+    file: founding,
+    original: "storage.start()",
+    fault: "(storage.write(snapshotTo(index, [], term)), storage.start())",
+    seed: 2,
+  },
+  {
+    name: "split: the old group compacts before the release",
+    file: "src/node/chores/compaction.ts",
+    original: "this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex",
+    fault: "commitIndex",
+    seed: 2,
+  },
+  {
+    name: "split: the pull drops the states of the other half",
+    file: splits,
+    original: "logged !== null",
+    fault: "logged !== null && moves(logged.kind === 'create' ? row.index : logged.log)",
+    seed: 2,
+  },
+  {
+    name: "split: the reclaimer sweeps the slots of other groups",
+    file: "src/node/archive/reclaimer.ts",
+    original: "isObsolete(name, view, index, term, known, slots)",
+    fault: "isObsolete(name, view, index, term, known)",
+    seed: 9,
+  },
+  {
+    name: "split: waiting reads are not woken",
+    file: "src/node/requests/waiting.ts",
+    original: "this.#parts.splits.changeIn(told, commitIndex)",
+    fault: "false",
+    seed: 1,
+  },
+  {
+    name: "split: a plain log away from its name does not store its slot",
+    file: "src/log/decide.ts",
+    original: "slotToStore(command.name, home)",
+    fault: "{}",
+    seed: 5,
+  },
+  {
+    name: "split: the step is written before all members hold the plan",
+    file: splitter,
+    original: "matchIndex >= split.steps.planned",
+    fault: "true",
+    seed: 1,
+  },
+  {
+    name: "split: a node forgets that it has given up",
+    file: founding,
+    original: "{ currentTerm: 0, votedFor: null, isRemoved: true }",
+    fault: "{ currentTerm: 0, votedFor: null }",
+    seed: 18,
+  },
+  {
+    name: "split: answers lack the cuts",
+    file: "src/node/node.ts",
+    original: "{ cuts: splits.cuts, ...given }",
+    fault: "given",
+    seed: 2,
+  },
+  {
+    name: "split: a log of another group can be forked",
+    file: "src/log/decide.ts",
+    original: "source === null || !holds(home.slots, source)",
+    fault: "source === null",
+    seed: 1,
+  },
+  {
+    name: "split: lists have the logs of the other half",
+    file: "src/node/reading/queries.ts",
+    original: "holds(slots, life)",
+    fault: "true",
+    seed: 2,
+  },
+  {
+    name: "split: one born node releases a split in doubt",
+    file: splitter,
+    original: "contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2",
+    fault: 'count("born") > 0 && count("given-up") <= contacts.length / 2',
+    seed: 1,
+  },
+];

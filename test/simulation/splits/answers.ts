@@ -1,0 +1,101 @@
+import { isDeepStrictEqual } from "node:util";
+import { hasSlot, slotOf } from "../../../src/log/slot.ts";
+import { PartsMissing } from "../../../src/node/archive/reading.ts";
+import type { Replica } from "../../../src/node/reading/replica.ts";
+import type { Index } from "../../../src/raft/types.ts";
+import type { Answer, PageQuery, Query, QueryResult, Request } from "../../../src/transport/protocol.ts";
+import { require } from "../checks/finding.ts";
+import { decodeBatch, recordsIn } from "../clients/payload.ts";
+import type { Ledger, Version } from "./ledger.ts";
+
+export const listQuery = { kind: "names", prefix: "log", after: null, limit: 1_000 } as const;
+
+export const documentsQuery = (name: string) =>
+  ({ kind: "documents", name, prefix: "", after: null, limit: 100 }) as const;
+
+export const pageQuery = (name: string, from: PageQuery["from"], waitMs = 0): PageQuery => ({
+  ...{ kind: "page", name, from, until: null },
+  ...{ recordsMax: 10_000, bytesMax: 10_000_000, waitMs },
+});
+
+/** Checks that a node answers every question about every name as its group's ledger does. */
+export function probe(node: string, replica: Replica, index: Index, ledger: Ledger): void {
+  const about = (name: string): readonly Query[] =>
+    hasSlot(ledger.slots(index), ledger.version(name, index)?.slot ?? -1)
+      ? [pageQuery(name, { at: "earliest" }), documentsQuery(name)]
+      : [{ kind: "describe", name }];
+  for (const query of [listQuery, ...ledger.names.flatMap(about)]) {
+    const result = replica.result(query, index);
+    require(result !== null, "same answers", () => `${node} can't read ${JSON.stringify(query)} at ${index}`);
+    if (!(result instanceof PartsMissing)) checkResult(node, query, result, index, ledger);
+  }
+}
+
+/** Checks an answer against the ledger of the node's group. The node could read up to `readable` when it answered. */
+export function checkAnswer(
+  node: string,
+  request: Request,
+  answer: Answer,
+  readable: number | null,
+  ledger: Ledger,
+): void {
+  if (request.kind === "command" && request.command.kind === "append" && answer.kind === "outcome") {
+    const { command } = request;
+    const { outcome } = answer;
+    if (outcome.kind !== "appended") return;
+    const stored = ledger.version(command.name, outcome.index)?.records.slice(outcome.start, outcome.end);
+    require(isDeepStrictEqual(stored, decodeBatch(command.records)), "exactly once", () =>
+      `${node} acknowledges records at ${outcome.start} of ${command.name}, where ${stored} are`);
+  }
+  if (request.kind !== "query" || answer.kind !== "result") return;
+  const { query } = request;
+  const { result, index } = answer;
+  checkResult(node, query, result, index, ledger);
+  if (!("name" in query) || result.kind === "moved") return;
+  const slot = ledger.version(query.name, index)?.slot ?? request.slot ?? slotOf(query.name);
+  require(hasSlot(ledger.slots(index), slot), "one owner", () =>
+    `${node} answers for ${query.name} at ${index}, without its slot`);
+  require(hasSlot(ledger.slots(readable ?? index), slot), "a split ends waits", () =>
+    `${node} let a read of ${query.name} wait from ${index} to ${readable}`);
+}
+
+function checkResult(node: string, query: Query, result: QueryResult, index: number, ledger: Ledger): void {
+  if (query.kind === "pull") return;
+  const [given, due] = [gist(result), gistDue(query, result, index, ledger)];
+  require(isDeepStrictEqual(given, due), "same answers", () =>
+    `${node} answers ${JSON.stringify(query)} at ${index} with ${JSON.stringify(given)}, not ${JSON.stringify(due)}`);
+}
+
+/** The parts of a result that the ledger knows too. */
+function gist(result: QueryResult): unknown {
+  switch (result.kind) {
+    case "page":
+      return [result.log, result.tail, result.state, recordsIn(result.batches, result.from, result.next)];
+    case "description":
+      return [result.log, result.tail, result.state];
+    case "documents":
+      return result.documents.map(({ key, version, value }) => [key, version, [...value]]);
+    case "names":
+      return result.names;
+    case "moved":
+      return { movedTo: result.slot };
+    default:
+      return "no log";
+  }
+}
+
+function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledger): unknown {
+  const isThere = (name: string): boolean =>
+    ledger.version(name, index)?.deleted === false && ledger.pointer(name, index) === null;
+  if (!("name" in query)) return ledger.names.filter(isThere);
+  const movedTo = ledger.pointer(query.name, index);
+  if (movedTo !== null) return { movedTo };
+  const version = ledger.version(query.name, index);
+  if (version === null || version.deleted) return "no log";
+  const { log, records, state } = version;
+  if (result.kind === "page") return [log, records.length, state, records.slice(result.from, result.next)];
+  return query.kind === "documents" ? documentsOf(version) : [log, records.length, state];
+}
+
+const documentsOf = ({ documents }: Version): unknown =>
+  [...documents].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, one]) => [key, one.version, [...one.value]]);

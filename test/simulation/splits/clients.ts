@@ -1,0 +1,244 @@
+import { Problem } from "../../../src/http/problem.ts";
+import type { Appended } from "../../../src/log/outcome.ts";
+import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
+import type { AppendCommand, Batch, Command } from "../../../src/log/types.ts";
+import { newest, notOlderThan } from "../../../src/routing/visit.ts";
+import { require } from "../checks/finding.ts";
+import type { Histories, LogHistory, OpenAppend } from "../clients/history.ts";
+import { encodeBatch, recordsIn } from "../clients/payload.ts";
+import { documentsQuery, pageQuery } from "./answers.ts";
+import { Isolate } from "./isolate.ts";
+import type { Network } from "./network.ts";
+import type { SplitWorld } from "./world.ts";
+
+/** What clients share. */
+export interface Ground {
+  readonly world: SplitWorld;
+  readonly network: Network;
+  /** The histories of the steady logs, which are never trimmed or deleted. */
+  readonly histories: Histories;
+}
+
+const steadyLogs = 6;
+
+export function startClients(ground: Ground): void {
+  const { world } = ground;
+  const kinds = [Producer, Producer, Appender, Reader, Reader, Churner, Churner, Churner];
+  for (const [id, Kind] of kinds.entries()) world.spawn(new Kind(ground, `client-${id}`).run());
+}
+
+/** A client acts, thinks, and acts again, until the faults are over. */
+abstract class Client {
+  protected readonly ground: Ground;
+  protected readonly id: string;
+  /** Its isolates. One that it seldom uses has an old map of the groups. */
+  readonly #isolates: Isolate[];
+
+  constructor(ground: Ground, id: string) {
+    this.ground = ground;
+    this.id = id;
+    this.#isolates = [0, 1].map(() => new Isolate(ground.world, ground.network));
+  }
+
+  async run(): Promise<void> {
+    const { world } = this.ground;
+    for (await this.think(); !world.healed; await this.think()) await this.act();
+  }
+
+  protected abstract act(): Promise<void>;
+
+  protected think(): Promise<void> {
+    const { world } = this.ground;
+    const quietMs = Math.max(0, world.quietUntil - world.scheduler.now);
+    return world.sleep(quietMs + world.random.float() * world.plan.clients.thinkMsMax);
+  }
+
+  protected get isolate(): Isolate {
+    const { world, network } = this.ground;
+    if (world.random.chance(0.05)) this.#isolates[0] = new Isolate(world, network);
+    return this.#isolates[world.random.chance(0.1) ? 1 : 0] as Isolate;
+  }
+
+  /** A steady log that exists. Null: it may not exist yet. */
+  protected async steady(): Promise<LogHistory | null> {
+    const log = this.ground.histories.log(`log-steady-${this.ground.world.random.below(steadyLogs)}`);
+    if (log.isThere) return log;
+    const outcome = await this.isolate.command(createCommand(log.name));
+    log.isThere ||= outcome.kind === "created";
+    return null;
+  }
+
+  protected draw(): Batch & { readonly numbers: readonly number[] } {
+    const { random, plan } = this.ground.world;
+    const numbers = this.ground.histories.newRecords(random.between(1, 3));
+    return { numbers, count: numbers.length, records: encodeBatch(numbers, random, plan.paddingMax) };
+  }
+
+  /** Checks a promise about a log, unless a forced recovery has harmed the log. */
+  protected expect({ name }: LogHistory, isKept: boolean, property: string, seen: unknown): void {
+    require(isKept || this.ground.network.oracle.harmed.has(name), property, () =>
+      `${this.id} got for ${name}: ${JSON.stringify(seen)}`);
+  }
+}
+
+/** Sends each batch until it is acknowledged. Much later it may send its last batch of a log again, maybe to another group. */
+class Producer extends Client {
+  readonly #last = new Map<string, { readonly append: OpenAppend; readonly command: AppendCommand }>();
+
+  protected async act(): Promise<void> {
+    const { histories, world } = this.ground;
+    const log = await this.steady();
+    if (log === null) return;
+    let batch = this.#last.get(log.name);
+    if (batch === undefined || (batch.append.outcome === "acknowledged" && world.random.chance(0.8))) {
+      const drawn = this.draw();
+      const producer = { id: this.id, epoch: 0, seq: (batch?.command.producer?.seq ?? -1) + 1 };
+      const command = appendCommand(log.name, drawn, { producer });
+      batch = { append: histories.invoke(log, drawn.numbers, null), command };
+      this.#last.set(log.name, batch);
+    }
+    const outcome = await this.isolate.command(batch.command);
+    if (outcome instanceof Problem) return;
+    const isSame = outcome.kind === "appended" && (batch.append.start ?? outcome.start) === outcome.start;
+    this.expect(log, isSame, "exactly once", outcome);
+    if (outcome.kind !== "appended") return;
+    histories.acknowledge(log, batch.append, outcome);
+    if (outcome.duplicate) world.marks.count("reached: a retry was a duplicate");
+  }
+}
+
+/** Appends without a producer, and reads its own writes at any replica. */
+class Appender extends Client {
+  readonly #own = new Map<string, Appended>();
+  #minIndex = 0;
+
+  protected async act(): Promise<void> {
+    const log = await this.steady();
+    if (log === null) return;
+    if (this.ground.world.random.chance(0.7)) await this.#append(log);
+    const own = this.#own.get(log.name);
+    if (own === undefined) return;
+    const answer = await this.isolate.query(
+      { kind: "describe", name: log.name },
+      notOlderThan(this.#minIndex),
+    );
+    if (answer instanceof Problem) return;
+    const { result } = answer;
+    this.expect(log, result.kind === "description" && result.tail >= own.end, "own writes", answer);
+  }
+
+  async #append(log: LogHistory): Promise<void> {
+    const { histories } = this.ground;
+    const drawn = this.draw();
+    const append = histories.invoke(log, drawn.numbers, null);
+    const outcome = await this.isolate.command(appendCommand(log.name, drawn));
+    if (outcome instanceof Problem) {
+      if (outcome.kind !== "outcome-unknown") histories.fail(append);
+      return;
+    }
+    this.expect(log, outcome.kind === "appended", "names are found", outcome);
+    if (outcome.kind !== "appended") return;
+    histories.acknowledge(log, append, outcome);
+    this.#own.set(log.name, outcome);
+    this.#minIndex = Math.max(this.#minIndex, outcome.index);
+  }
+}
+
+/** Reads the ends of steady logs, waits there, and lists all logs. */
+class Reader extends Client {
+  protected async act(): Promise<void> {
+    const { random, timeoutMs } = this.ground.world;
+    const log = await this.steady();
+    if (log === null) return;
+    if (random.chance(0.2)) await this.#list();
+    else if (random.chance(0.5))
+      await this.isolate.query(pageQuery(log.name, { at: "tail" }, random.between(1, 3) * timeoutMs));
+    else await this.#read(log);
+  }
+
+  async #read(log: LogHistory): Promise<void> {
+    const { histories } = this.ground;
+    const invoked = histories.tick();
+    const answer = await this.isolate.query(pageQuery(log.name, { at: "last", count: 5 }));
+    if (answer instanceof Problem) return;
+    this.expect(log, answer.result.kind === "page", "names are found", answer);
+    if (answer.result.kind !== "page") return;
+    const { batches, from, next, tail } = answer.result;
+    const records = recordsIn(batches, from, next);
+    log.observations.push({
+      invoked,
+      returned: histories.tick(),
+      from,
+      records,
+      tailMin: tail,
+      tailMax: tail,
+    });
+  }
+
+  async #list(): Promise<void> {
+    const due = this.ground.histories.all().filter(({ isThere }) => isThere);
+    const names = await this.isolate.list();
+    if (names instanceof Problem) return;
+    for (const log of due) this.expect(log, names.includes(log.name), "lists are whole", names);
+  }
+}
+
+/** Creates, forks, trims and deletes logs under a growing set of names. The oracle checks what that commits and answers. */
+class Churner extends Client {
+  protected async act(): Promise<void> {
+    const { world, network } = this.ground;
+    const { random } = world;
+    const name = this.#name();
+    const version = network.oracle.find(name);
+    if (random.chance(0.25)) {
+      const query = random.pick([
+        pageQuery(name, { at: "earliest" }),
+        documentsQuery(`${name}0`),
+        documentsQuery(name),
+      ]);
+      await this.isolate.query(query, random.chance(0.6) ? newest : notOlderThan(0));
+    } else if (version === null || version.deleted || random.chance(0.1))
+      await this.#send(this.#creation(name));
+    else await this.#send(this.#change(name, version.records.length));
+  }
+
+  #name(): string {
+    const { random, scheduler } = this.ground.world;
+    return `log-${random.below(5 + Math.min(12, Math.floor(scheduler.events / 250)))}`;
+  }
+
+  async #send(command: Command): Promise<void> {
+    const outcome = await this.isolate.command(command);
+    const { marks } = this.ground.world;
+    if (outcome instanceof Problem) return;
+    marks.count(
+      `client: ${outcome.kind === "refused" ? `refused, ${outcome.refusal.reason}` : outcome.kind}`,
+    );
+  }
+
+  #creation(name: string): Command {
+    const { random, timeoutMs } = this.ground.world;
+    const sourceName = random.chance(0.3) ? `log-steady-${random.below(steadyLogs)}` : this.#name();
+    const fork = random.chance(0.5) ? { sourceName, anchor: null, subOffset: 0, at: null } : null;
+    const retention = random.chance(0.3) ? { ...keepAll, ageMs: timeoutMs * random.between(1, 10) } : keepAll;
+    const settings = { ...plainSettings, retention, ttlSeconds: random.chance(0.2) ? 1 : null };
+    return createCommand(name, { settings, fork, batch: random.chance(0.5) ? this.draw() : null });
+  }
+
+  #change(name: string, tail: number): Command {
+    const { random, timeoutMs } = this.ground.world;
+    const deed = random.pick(["append", "append", "append", "trim", "consumer", "delete", "delete"] as const);
+    if (deed === "append") return appendCommand(name, this.draw());
+    if (deed === "trim") return { kind: deed, name, before: random.below(tail + 1) };
+    if (deed === "delete") return { kind: deed, name };
+    const lease = { holder: this.id, leaseMs: timeoutMs * random.between(1, 10) };
+    return {
+      kind: deed,
+      name,
+      consumer: "c",
+      position: random.below(tail + 1),
+      expectedVersion: null,
+      ...lease,
+    };
+  }
+}

@@ -1,0 +1,132 @@
+import { Problem } from "../../../src/http/problem.ts";
+import { hasSlot } from "../../../src/log/slot.ts";
+import { createCommand } from "../../../src/log/state.ts";
+import { membersOf } from "../../../src/raft/configuration.ts";
+import type { Found } from "../../../src/routing/groups.ts";
+import type { PageQuery, QueryResult } from "../../../src/transport/protocol.ts";
+import { require } from "../checks/finding.ts";
+import { checkHistory } from "../checks/linearizability.ts";
+import { pageQuery, probe } from "./answers.ts";
+import type { Ground } from "./clients.ts";
+import { Isolate } from "./isolate.ts";
+import type { Ledger } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
+import type { Operator } from "./operator.ts";
+
+/** How long each part of the end may take, in election timeouts. */
+const patience = 200;
+
+/** Ends the faults. Then every slot must be served, every split must end, and the histories must be linearizable. */
+export class Finale {
+  readonly #ground: Ground;
+  readonly #operator: Operator;
+  readonly #isolate: Isolate;
+
+  constructor(ground: Ground, operator: Operator) {
+    this.#ground = ground;
+    this.#operator = operator;
+    this.#isolate = new Isolate(ground.world, ground.network);
+  }
+
+  async run(): Promise<void> {
+    const { world, network } = this.#ground;
+    await this.#until("a forced recovery ends", () => (this.#operator.isRecovering ? "it goes on" : null));
+    world.healed = true;
+    network.barriers.clear();
+    for (const machine of network.machines) machine.heal();
+    world.say(() => "the faults are over");
+    await this.#until("all groups serve", () => this.#unserved());
+    await this.#until("all logs are read", () => this.#unread());
+    await this.#until("all splits end", async () => {
+      // A new group sleeps until its first request, and clears only then.
+      const isUncleared = network.oracle.ledgers.some((one) => one.parent && !one.step(one.from, "cleared"));
+      return (isUncleared ? await this.#unserved() : null) ?? this.#unrest();
+    });
+    for (const ledger of network.oracle.ledgers)
+      for (const machine of this.#members(ledger)) this.#checkRows(machine, ledger);
+    this.#checkHistories();
+  }
+
+  /** Waits until `obstacle` names none. */
+  async #until(aim: string, obstacle: () => Promise<string | null> | string | null): Promise<void> {
+    const { world } = this.#ground;
+    const end = world.scheduler.now + patience * world.timeoutMs;
+    for (let left = await obstacle(); left !== null; left = await obstacle()) {
+      require(world.scheduler.now < end, aim, () => String(left));
+      await world.sleep(world.timeoutMs);
+    }
+  }
+
+  async #unserved(): Promise<string | null> {
+    const names = await this.#isolate.list();
+    return names instanceof Problem ? `the list fails with ${names.kind}` : null;
+  }
+
+  /** Reads every log whole, also from the archive. The oracle compares each page with its ledger. */
+  async #unread(): Promise<string | null> {
+    const { network, histories } = this.#ground;
+    const { oracle } = network;
+    for (const name of new Set(oracle.ledgers.flatMap((ledger) => ledger.names))) {
+      for (let seq: number | null = 0; seq !== null; ) {
+        const answer: Found<PageQuery> | Problem = await this.#isolate.query(
+          pageQuery(name, { at: "seq", seq }),
+        );
+        if (answer instanceof Problem) return `the read of ${name} fails with ${answer.kind}`;
+        const page: QueryResult = answer.result;
+        seq = page.kind === "page" && !page.complete ? page.next : null;
+      }
+    }
+    for (const { name } of histories.all()) {
+      const outcome = await this.#isolate.command(createCommand(name));
+      if (outcome instanceof Problem && outcome.kind !== "storage-full") return `${name}: ${outcome.kind}`;
+    }
+    return null;
+  }
+
+  /** What is still going on. */
+  #unrest(): string | null {
+    const { world, network } = this.#ground;
+    const puller = network.machines.find(
+      (one) => one.status && !one.isStarted && !one.isLost && !isEmptied(one),
+    );
+    if (puller !== undefined) return `${puller.name} still pulls`;
+    for (const ledger of network.oracle.ledgers)
+      for (const { name, status } of this.#members(ledger)) {
+        if (status?.split !== undefined) return `${name} is at the step ${status.split.step}`;
+        if (status?.commitIndex !== ledger.last) return `${name} lags`;
+        if (world.plan.options.sleepAfterMs > 0 && !status.asleep) return `${name} is awake`;
+      }
+    return null;
+  }
+
+  #members({ group, configuration }: Ledger): readonly Machine[] {
+    const machines = membersOf(configuration).map((id) => this.#ground.network.machine(group, id));
+    return machines.filter(({ hasGivenUp }) => !hasGivenUp);
+  }
+
+  /** A member answers as its ledger does. Once it sleeps, it has no records of other groups. */
+  #checkRows(machine: Machine, ledger: Ledger): void {
+    const { name } = machine;
+    machine.step(({ replica }) => {
+      const index = replica?.readableIndex ?? null;
+      require(replica !== null && index !== null, "all groups serve", () => `${name} can't be read`);
+      probe(name, replica, index, ledger);
+    });
+    if (!machine.status?.asleep) return;
+    const foreign = machine.disk.livesWithRecords.filter(
+      (log) => !hasSlot(ledger.slots(), ledger.life(log)?.slot ?? -1),
+    );
+    require(foreign.length === 0, "all splits end", () => `${name} keeps records of the lives ${foreign}`);
+  }
+
+  #checkHistories(): void {
+    const { histories, network } = this.#ground;
+    for (const history of histories.all().filter(({ name }) => !network.oracle.harmed.has(name))) {
+      const broken = checkHistory(history, network.oracle.find(history.name)?.records ?? []);
+      require(broken === null, "linearizable", () => `${history.name}: ${broken}`);
+    }
+  }
+}
+
+const isEmptied = ({ hasGivenUp, storage }: Machine): boolean =>
+  hasGivenUp && storage.load()?.lastIndex === 0;

@@ -1,0 +1,103 @@
+import { Problem } from "../../../src/http/problem.ts";
+import type { OutcomeOf } from "../../../src/log/outcome.ts";
+import type { Command } from "../../../src/log/types.ts";
+import { clusterOf } from "../../../src/routing/cluster.ts";
+import type { Found, LogQuery } from "../../../src/routing/groups.ts";
+import {
+  type Api,
+  ask,
+  askGroup,
+  createApi,
+  type Freshness,
+  inEachGroup,
+  newest,
+  type Visit,
+} from "../../../src/routing/visit.ts";
+import type { Call, Nodes } from "../../../src/routing/world.ts";
+import { answerTo } from "../../../src/transport/answers.ts";
+import type { Reply } from "../../../src/transport/protocol.ts";
+import { TransportError } from "../../../src/transport/transport-error.ts";
+import { Finding } from "../checks/finding.ts";
+import { listQuery } from "./answers.ts";
+import type { Network } from "./network.ts";
+import type { SplitWorld } from "./world.ts";
+
+/** The problems that faults can cause. A client must never get another one, such as `moved`. */
+const usual = ["no-leader", "outcome-unknown", "too-many-requests", "storage-full", "archive-unavailable"];
+
+/** An isolate of the Worker, with the production routing. It knows only what nodes have told it. */
+export class Isolate {
+  readonly #world: SplitWorld;
+  readonly #api: Api;
+  readonly #nodes: Nodes;
+
+  constructor(world: SplitWorld, network: Network) {
+    this.#world = world;
+    this.#nodes = nodesOf(world, network);
+    this.#api = createApi({
+      nodes: () => this.#nodes,
+      now: () => world.scheduler.now,
+      random: () => world.random.float(),
+      // A pause of 0 still takes a moment.
+      sleep: (ms) => world.sleep(ms + 0.1),
+    });
+  }
+
+  command<C extends Command>(command: C): Promise<OutcomeOf<C> | Problem> {
+    return this.#attempt(({ api, call, cluster }) => api.groups.command(call, cluster, command));
+  }
+
+  query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | Problem> {
+    return this.#attempt((visit) => ask(visit, query, fresh), "waitMs" in query ? query.waitMs : 0);
+  }
+
+  /** The names of the logs of all groups. */
+  list(): Promise<readonly string[] | Problem> {
+    return this.#attempt(async (visit) => {
+      const answers = await inEachGroup(visit, (group) => askGroup(group, listQuery, newest));
+      return answers.flatMap(({ result }) => result.names);
+    });
+  }
+
+  async #attempt<T>(work: (visit: Visit) => Promise<T>, waitMs = 0): Promise<T | Problem> {
+    const { scheduler, random, plan, marks, timeoutMs, healed } = this.#world;
+    const call: Call = {
+      env: {} as Call["env"],
+      nodes: this.#nodes,
+      deadline: scheduler.now + waitMs + timeoutMs * (healed ? 20 : random.between(1, 6)),
+      beganAt: null,
+      place: null,
+      preferred: random.between(1, 4),
+    };
+    try {
+      return await work({ api: this.#api, call, cluster: clusterOf("main", plan.regions, plan.groups) });
+    } catch (error) {
+      if (!(error instanceof Problem) || !usual.includes(error.kind))
+        throw new Finding(
+          "routing",
+          `a client got ${error instanceof Problem ? error.kind : (error as Error).stack}`,
+        );
+      marks.count(`client: ${error.kind}`);
+      return error;
+    }
+  }
+}
+
+/** All nodes are set up before a Worker can know them. So the routing has no reason for other calls than requests. */
+function nodesOf(world: SplitWorld, network: Network): Nodes {
+  const never = (): never => {
+    throw new Error("the Worker sets up a node");
+  };
+  return {
+    ...{ status: never, prepare: never, start: never, tellDeletion: never, socket: never, abort: never },
+    async ask(address, request, { knownIndex: index, knownRecoveryTerm: recoveryTerm, ...terms }) {
+      // The simulation of one group covers late commands, and the clocks that they need.
+      const sent = { ...request, beganAt: undefined };
+      const reply = await world.promise<Reply | null>((resolve) =>
+        network.call(null, address, sent, { ...terms, known: { index, recoveryTerm } }, resolve),
+      );
+      if (reply === null) throw new TransportError("no answer");
+      return { ...reply, answer: answerTo(request, reply.answer) };
+    },
+  };
+}

@@ -1,0 +1,160 @@
+import { batchOf } from "../../../src/log/entry-codec.ts";
+import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/log/limits.ts";
+import { toNatural, unpack } from "../../../src/log/packed.ts";
+import { hasSlot, type Slots, slotOfLife } from "../../../src/log/slot.ts";
+import { type Step, stepKey } from "../../../src/log/splits.ts";
+import type { LogEntry, LogState } from "../../../src/log/types.ts";
+import { type Configuration, decodeConfiguration } from "../../../src/raft/configuration.ts";
+import type { Entry } from "../../../src/raft/types.ts";
+import { toLogEntry } from "../../../src/storage/row.ts";
+import { decodeBatch } from "../clients/payload.ts";
+
+/** The newest life of a name, as one entry has left it. */
+export interface Version {
+  readonly index: number;
+  readonly name: string;
+  readonly log: number;
+  readonly slot: number;
+  readonly state: LogState;
+  readonly deleted: boolean;
+  readonly timestamp: number;
+  /** Its records by their sequence numbers, inherited and trimmed ones too. -1: one of an earlier life. */
+  readonly records: readonly number[];
+  readonly documents: ReadonlyMap<string, { readonly version: number; readonly value: Uint8Array }>;
+}
+
+/**
+ * What one group has committed, as a plain model that shares nothing with the storage. The ledger of a new group begins with all
+ * of the old group's ledger, unfiltered. So it tells what the new group must answer, whatever its nodes have pulled.
+ */
+export class Ledger {
+  readonly group: string;
+  readonly parent: Ledger | null;
+  /** The no-op with which the group was born; 0 for a group of the bootstrap. */
+  readonly bornAt: number;
+  /** The group's own entries, by index. */
+  readonly entries = new Map<number, Entry>();
+  last: number;
+  /** Whether the old group has taken the slots back. */
+  isCancelled = false;
+  readonly #first: Slots;
+  readonly #firstConfiguration: Configuration;
+  #configurations: { readonly index: number; readonly configuration: Configuration }[] = [];
+  readonly #versions: Map<string, readonly Version[]>;
+  readonly #names: Map<number, string>;
+
+  constructor(group: string, slots: Slots, configuration: Configuration, parent: Ledger | null) {
+    this.group = group;
+    this.parent = parent;
+    this.bornAt = parent === null ? 0 : parent.last + 1;
+    this.last = this.bornAt;
+    this.#first = slots;
+    this.#firstConfiguration = configuration;
+    this.#versions = new Map(parent === null ? [] : parent.#versions);
+    this.#names = new Map(parent === null ? [] : parent.#names);
+  }
+
+  get from(): number {
+    return this.#first.from;
+  }
+
+  get configuration(): Configuration {
+    return this.#configurations.at(-1)?.configuration ?? this.#firstConfiguration;
+  }
+
+  /** The names that ever had a log, without those of system logs. */
+  get names(): readonly string[] {
+    return [...this.#versions.keys()].filter((name) => !systemLogs.includes(name)).sort();
+  }
+
+  version(name: string, index = this.last): Version | null {
+    return this.#versions.get(name)?.findLast((version) => version.index <= index) ?? null;
+  }
+
+  /** The newest version of a life. */
+  life(log: number): Version | null {
+    return this.#versions.get(this.#names.get(log) ?? "")?.findLast((one) => one.log === log) ?? null;
+  }
+
+  /** The index of a step of the split at a slot; null: there is none up to `index`. */
+  step(at: number, step: Step, index = this.last): number | null {
+    return this.version(GROUPS_LOG, index)?.documents.get(stepKey(at, step))?.version ?? null;
+  }
+
+  slots(index = this.last): Slots {
+    const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
+    const cuts = keys.filter((key) => key.endsWith(":split")).map((key) => Number(key.split(":")[1]));
+    const own = cuts.filter((at) => at > this.from && this.step(at, "cancelled", index) === null);
+    return { from: this.from, until: Math.min(this.#first.until, ...own) };
+  }
+
+  /** Whether a slot was among those of the group at its beginning. */
+  beganWith(slot: number): boolean {
+    return hasSlot(this.#first, slot);
+  }
+
+  /** The slot at which to look for a name, if another group has it; else null. */
+  pointer(name: string, index = this.last): number | null {
+    const alias = this.version(ALIASES_LOG, index)?.documents.get(name);
+    const slot = this.version(name, index)?.slot ?? (alias && toNatural(unpack(alias.value)[0]));
+    return slot === undefined || hasSlot(this.slots(index), slot) ? null : slot;
+  }
+
+  /** The name of the log that an entry is about. */
+  nameIn(logged: LogEntry): string {
+    return "name" in logged ? logged.name : (this.#names.get(logged.log) ?? "");
+  }
+
+  /** Adds the next entry. Returns the version that it makes; null if it is about no log. */
+  add(entry: Entry): Version | null {
+    const { index, kind, data } = entry;
+    this.last = index;
+    this.entries.set(index, entry);
+    if (kind === "configuration")
+      this.#configurations.push({ index, configuration: decodeConfiguration(data) });
+    const logged = toLogEntry(entry);
+    if (logged === null) return null;
+    const version = changed(this.#before(logged, index), logged, index);
+    this.#names.set(version.log, version.name);
+    this.#versions.set(version.name, [...(this.#versions.get(version.name) ?? []), version]);
+    return version;
+  }
+
+  /** Forgets the entries after `index`, which a forced recovery has lost. */
+  rewind(index: number): void {
+    const isKept = (one: { readonly index: number }): boolean => one.index <= index;
+    for (; this.last > index; this.last -= 1) this.entries.delete(this.last);
+    this.#configurations = this.#configurations.filter(isKept);
+    for (const [name, versions] of this.#versions) this.#versions.set(name, versions.filter(isKept));
+  }
+
+  #before(logged: LogEntry, index: number): Version {
+    if (logged.kind !== "create") {
+      const before = this.life(logged.log);
+      if (before === null) throw new Error(`entry ${index} of ${this.group} is about no life`);
+      return before;
+    }
+    const { name, state, start, timestamp } = logged;
+    const inherited = state.fork === null ? [] : (this.life(state.fork.source)?.records ?? []);
+    const records = Array.from({ length: start }, (_, seq) => inherited[seq] ?? -1);
+    const slot = slotOfLife(logged);
+    return { index, name, log: index, slot, state, deleted: false, timestamp, records, documents: new Map() };
+  }
+}
+
+function changed(before: Version, logged: LogEntry, index: number): Version {
+  const batch = batchOf(logged);
+  const version = {
+    ...before,
+    index,
+    timestamp: logged.timestamp,
+    state: "state" in logged ? logged.state : before.state,
+    deleted: logged.kind === "delete",
+    records: batch === null ? before.records : [...before.records, ...decodeBatch(batch.records)],
+  };
+  if (logged.kind !== "document") return version;
+  const documents = new Map(before.documents);
+  if (logged.value === null) documents.delete(logged.key);
+  else documents.set(logged.key, { version: index, value: logged.value });
+  return { ...version, documents };
+}

@@ -1,0 +1,251 @@
+import type { Host, ObjectStore } from "../../../src/node/host.ts";
+import { Node } from "../../../src/node/node.ts";
+import { Alarm as NodeAlarm } from "../../../src/node/object/alarm.ts";
+import type { ConfigurationMark, Identity } from "../../../src/raft/configuration.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
+import type { Storage } from "../../../src/storage/contract.ts";
+import type { Answer, NodeAddress, Reply, Request } from "../../../src/transport/protocol.ts";
+import type { Status } from "../../../src/transport/status.ts";
+import { Finding, require } from "../checks/finding.ts";
+import { Alarm } from "../world/alarm.ts";
+import type { Bucket } from "../world/bucket.ts";
+import { OutputGate } from "../world/output-gate.ts";
+import { WallClock } from "../world/wall-clock.ts";
+import { Disk } from "./disk.ts";
+import type { SplitWorld } from "./world.ts";
+
+/** The terms of a call. Only a Worker says which members it knows. */
+export interface Terms {
+  readonly timeoutMs: number;
+  readonly mayHandOn: boolean;
+  readonly known?: ConfigurationMark;
+}
+
+/** How a machine reaches the others, and who watches it. */
+export interface Wire {
+  readonly bucket: Bucket;
+  readonly oracle: {
+    asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void;
+    left(machine: Machine, request: Request, answer: Answer): void;
+  };
+  stepped(machine: Machine, node: Node, before: Status | null): void;
+  send(from: Machine, to: NodeId, messages: readonly Message[], failed: () => void): void;
+  call(
+    from: Machine,
+    to: NodeAddress,
+    request: Request,
+    terms: Terms,
+    done: (reply: Reply | null) => void,
+  ): void;
+}
+
+/** One Durable Object of any group. Its storage, its alarm and its output gate outlive the node in its memory. */
+export class Machine implements Host {
+  readonly ballast = null;
+  readonly group: string;
+  readonly id: NodeId;
+  readonly name: string;
+  readonly disk = new Disk();
+  readonly archive: ObjectStore | null;
+  readonly clock: WallClock;
+  readonly trace: RaftTrace | null;
+  /** The status after its last step. Null: it has no identity. */
+  status: Status | null = null;
+  /** Whether an operator has given it up, with the majority of its group. */
+  isLost = false;
+  readonly #world: SplitWorld;
+  readonly #wire: Wire;
+  readonly #gate: OutputGate;
+  readonly #alarm: Alarm;
+  #nodeAlarm: NodeAlarm;
+  #node: Node | null = null;
+  #incarnation = 0;
+  #downUntil = 0;
+  /** The checks of this step's answers. They wait until the oracle knows what the step has committed. */
+  readonly #checks: (() => void)[] = [];
+
+  constructor(group: string, id: NodeId, world: SplitWorld, wire: Wire) {
+    this.group = group;
+    this.id = id;
+    this.name = `${group}/${id}`;
+    this.#world = world;
+    this.#wire = wire;
+    this.trace = world.trace.lines && ((event) => world.say(() => `${this.name} ${describeEvent(event)}`));
+    this.clock = new WallClock(world);
+    this.#gate = new OutputGate(this.disk, world, (done) => this.step(done));
+    this.#alarm = new Alarm(world, this.clock, () =>
+      this.step((node) => {
+        this.#nodeAlarm.rang();
+        node.alarm();
+      }),
+    );
+    this.#nodeAlarm = this.#loadAlarm();
+    const way = () => ({ leave: (effect: () => void) => this.#gate.leave(effect), back: this.#wayBack() });
+    this.archive = world.plan.archive.isThere ? wire.bucket.from(way) : null;
+  }
+
+  get storage(): Storage {
+    return this.disk.storage;
+  }
+
+  get isStarted(): boolean {
+    return this.status?.phase === "started";
+  }
+
+  /** Whether it is a node of a new group, and has promised never to be born. */
+  get hasGivenUp(): boolean {
+    return !this.isStarted && this.storage.load()?.hardState.isRemoved === true;
+  }
+
+  /** Makes it a node of its group, durably. */
+  hire(identity: Identity): void {
+    this.step((node) => {
+      node.prepare(identity);
+      node.start();
+      while (this.disk.durableUnit < this.disk.unit) this.disk.markNextDurable();
+    });
+  }
+
+  /** Loses its memory, some of the writes that are not on disk, and all that waited for them. */
+  crash(downMs: number): void {
+    const { random, scheduler } = this.#world;
+    this.#world.say(() => `${this.name} crashes for ${downMs.toFixed(1)} ms`);
+    this.#incarnation += 1;
+    this.#node = null;
+    this.#gate.crash();
+    this.disk.crash(random.below(this.disk.unit - this.disk.durableUnit + 1));
+    this.#downUntil = scheduler.now + downMs;
+    this.#alarm.crash(downMs);
+  }
+
+  /** Ends its faults. A machine that is lost stops for good. */
+  heal(): void {
+    if (this.isLost) this.crash(0);
+    this.#downUntil = this.isLost ? Number.POSITIVE_INFINITY : 0;
+    this.clock.heal();
+    this.#alarm.heal();
+    this.step(() => {});
+  }
+
+  receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
+    this.step((node) => node.receive(messages, (answers) => this.#letOut(answers, () => reply(answers))));
+  }
+
+  request(
+    request: Request,
+    timeoutMs: number,
+    mayHandOn: boolean,
+    give: (answer: Answer, node: Node) => void,
+  ) {
+    this.step((node) => {
+      const check = this.#wire.oracle.asked(this, request);
+      node.request(request, timeoutMs, mayHandOn, (answer) => {
+        const readable = node.replica?.readableIndex ?? null;
+        this.#checks.push(() => check(answer, readable));
+        this.#gate.leave(() => {
+          this.#wire.oracle.left(this, request, answer);
+          give(answer, node);
+        });
+      });
+    });
+  }
+
+  now(): number {
+    return this.clock.now();
+  }
+
+  random(): number {
+    return this.#world.random.float();
+  }
+
+  send(to: NodeId, messages: readonly Message[]): void {
+    const back = this.#wayBack();
+    const failed = (): void => back((node) => node.unreachable(to));
+    this.#letOut(messages, () => this.#wire.send(this, to, messages, failed));
+  }
+
+  forward(id: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
+    this.#call({ cluster: this.group, id, region: "" }, request, timeoutMs, false, answer);
+  }
+
+  ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
+    this.#call(to, request, timeoutMs, true, answer);
+  }
+
+  /** There are no subscriptions here. */
+  tell(names: readonly string[] | null): void {
+    throw new Error(`there is no subscription to ${names}`);
+  }
+
+  sync(done: () => void): void {
+    this.#gate.sync(done);
+  }
+
+  after(ms: number, run: () => void): () => void {
+    const back = this.#wayBack();
+    const timer = this.#world.scheduler.after(ms, () => back(run));
+    return () => timer.cancel();
+  }
+
+  wakeAt(at: number): void {
+    this.#nodeAlarm.ensure(at, this.now());
+  }
+
+  /** Runs one event in the node, which is made from storage if need be, and then the checks. Nothing happens while it is down. */
+  step(input: (node: Node) => void): void {
+    if (this.#world.scheduler.now < this.#downUntil) return;
+    const node = this.#run(input);
+    const before = this.status;
+    this.status = node.status();
+    this.#world.trace.mix(this.id + (this.status?.lastIndex ?? 0) * 16);
+    this.#wire.stepped(this, node, before);
+    for (const check of this.#checks.splice(0)) check();
+    this.#gate.open();
+  }
+
+  #run(input: (node: Node) => void): Node {
+    try {
+      if (this.#node === null) this.#nodeAlarm = this.#loadAlarm();
+      this.#node ??= new Node(this, this.#world.plan.options);
+      input(this.#node);
+      return this.#node;
+    } catch (error) {
+      if (error instanceof Finding) throw error;
+      throw new Finding("no exception", `${this.name} threw ${error instanceof Error ? error.stack : error}`);
+    }
+  }
+
+  #call(
+    to: NodeAddress,
+    request: Request,
+    timeoutMs: number,
+    mayHandOn: boolean,
+    answer: (answer: Answer | null) => void,
+  ): void {
+    const back = this.#wayBack();
+    const done = (reply: Reply | null): void => back(() => answer(reply?.answer ?? null));
+    this.#gate.leave(() => this.#wire.call(this, to, request, { timeoutMs, mayHandOn }, done));
+  }
+
+  #letOut(messages: readonly Message[], effect: () => void): void {
+    if (messages.length > 0)
+      this.#checks.push(() => require(this.isStarted, "unborn", () => `${this.name} sends a message`));
+    this.#gate.leave(effect);
+  }
+
+  /** Runs a later step, unless the present instance is gone by then. */
+  #wayBack(): (input: (node: Node) => void) => void {
+    const incarnation = this.#incarnation;
+    return (input) => {
+      if (incarnation === this.#incarnation) this.step(input);
+    };
+  }
+
+  #loadAlarm(): NodeAlarm {
+    const alarm = new NodeAlarm((at) => this.#alarm.set(at), this.#world.plan.clock.alarmLostAfterMs);
+    alarm.loaded(this.#alarm.at);
+    return alarm;
+  }
+}

@@ -1,0 +1,121 @@
+import { groupNameAt } from "../../../src/log/slot.ts";
+import type { Machine } from "./machine.ts";
+import type { Barrier, Network } from "./network.ts";
+import type { Operator } from "./operator.ts";
+import type { SplitWorld } from "./world.ts";
+
+/** Random faults are this many times rarer than with one group. Otherwise few splits would get far. */
+const calm = 2;
+
+/** Causes faults in all groups: at random times, and at the worst moments of a split. */
+export class Nemesis {
+  readonly #world: SplitWorld;
+  readonly #network: Network;
+  readonly #operator: Operator;
+
+  constructor(world: SplitWorld, network: Network, operator: Operator) {
+    this.#world = world;
+    this.#network = network;
+    this.#operator = operator;
+  }
+
+  start(): void {
+    const world = this.#world;
+    const { random, plan } = world;
+    const { nemesis, clock } = plan;
+    const any = (): Machine => random.pick(this.#network.machines);
+    const every = (everyMs: number, fault: string, strike: () => void): void =>
+      world.repeat(calm * everyMs, () => world.strikes(1, fault) && strike());
+    every(nemesis.crashEveryMs, "crash", () => this.#crash(any()));
+    every(nemesis.evictEveryMs, "eviction", () => any().crash(0));
+    every(nemesis.crashAllEveryMs, "crash of all", () => {
+      for (const machine of this.#network.machines) this.#crash(machine);
+    });
+    every(nemesis.partitionEveryMs, "partition", () => {
+      const side = new Set(this.#network.machines.filter(() => random.chance(0.35)));
+      this.#cut((from, to) => side.has(from) !== side.has(to));
+    });
+    every(nemesis.isolateLeaderEveryMs, "node cut off", () => this.#cutOff([any()]));
+    every(nemesis.oneWayEveryMs, "one-way cut", () => {
+      const deaf = any();
+      this.#cut((_, to) => to === deaf);
+    });
+    every(nemesis.bridgeEveryMs, "groups cut apart", () => this.#cut((from, to) => from.group !== to.group));
+    every(clock.jumpEveryMs, "clock jump", () =>
+      any().clock.jump((2 * random.float() - 1) * clock.jumpMsMax),
+    );
+    this.#network.onStep = (leader) => {
+      if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
+    };
+  }
+
+  /** A leader has just written a step, or has learned of one. */
+  #ambush(leader: Machine): void {
+    const world = this.#world;
+    const { random, timeoutMs } = world;
+    const { at = 0, regions = [], step } = leader.status?.split ?? {};
+    const heirs = regions.map((_, place) => this.#network.machine(groupNameAt("main", at), place + 1));
+    const peers = this.#network.machines.filter((one) => one.group === leader.group && one !== leader);
+    const soon = (timeouts: number, act: () => void) =>
+      world.scheduler.after(random.float() * timeouts * timeoutMs, act);
+    if (
+      this.#operator.mayLoseMajority &&
+      peers.length > 0 &&
+      random.chance(step === "founding" ? 0.8 : 0.2)
+    ) {
+      world.marks.count("fault: at a step, only a follower that has missed it survives");
+      const survivor = random.pick(peers);
+      this.#cutOff([survivor, ...heirs.filter(() => random.chance(0.4))], 10);
+      soon(5, () => this.#operator.loseMajority(leader.group, survivor));
+      return;
+    }
+    const deeds: Readonly<Record<string, () => void>> = {
+      "leader crashed": () => soon(0.2, () => this.#crash(leader)),
+      "leader cut off from its group": () => {
+        this.#cut((from, to) => from.group === to.group && (from === leader || to === leader));
+        // Early alarms make the new nodes pull from one member after the other, while the step is not committed.
+        for (const heir of [...heirs, ...heirs, ...heirs]) soon(1, () => heir.step((node) => node.alarm()));
+      },
+      "follower left behind": () => this.#cutOff(peers.length === 0 ? [] : [random.pick(peers)], 8),
+      "new node crashed": () => soon(1, () => this.#crash(random.pick(heirs))),
+      "new nodes cut off": () =>
+        this.#cutOff(
+          heirs.filter(() => random.chance(0.6)),
+          12,
+        ),
+      "new node replaced": () => {
+        const late = random.pick(heirs);
+        this.#cutOff([late], 25);
+        for (const heir of heirs)
+          soon(
+            12,
+            () => heir.status?.role === "leader" && !world.healed && this.#operator.replace(heir, late.id),
+          );
+      },
+      "split cancelled": () => soon(1, () => this.#operator.cancel(leader, at)),
+      "majority lost": () => soon(1, () => this.#operator.loseMajority(leader.group)),
+    };
+    const [fault, strike] = random.pick(Object.entries(deeds));
+    world.marks.count(`fault: at a step, ${fault}`);
+    world.say(() => `${fault}, while ${leader.name} is ${step}`);
+    strike();
+  }
+
+  #crash(machine: Machine): void {
+    const { random, plan, healed } = this.#world;
+    if (!healed) machine.crash(random.float() * plan.nemesis.downMsMax);
+  }
+
+  #cutOff(machines: readonly Machine[], timeouts?: number): void {
+    this.#world.say(() => `cut off: ${machines.map(({ name }) => name)}`);
+    this.#cut((from, to) => machines.includes(from) || machines.includes(to), timeouts);
+  }
+
+  #cut(barrier: Barrier, timeouts = 6): void {
+    const { random, scheduler, timeoutMs } = this.#world;
+    this.#network.barriers.add(barrier);
+    scheduler.after((0.2 + random.float()) * timeouts * timeoutMs, () =>
+      this.#network.barriers.delete(barrier),
+    );
+  }
+}

@@ -1,0 +1,126 @@
+import type { Node } from "../../../src/node/node.ts";
+import type { Message } from "../../../src/raft/messages.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
+import type { NodeAddress, Reply, Request } from "../../../src/transport/protocol.ts";
+import type { Status } from "../../../src/transport/status.ts";
+import { Bucket } from "../world/bucket.ts";
+import { Machine, type Terms, type Wire } from "./machine.ts";
+import { Oracle } from "./oracle.ts";
+import type { SplitWorld } from "./world.ts";
+
+/** Whether nothing gets from one machine to another. */
+export type Barrier = (from: Machine, to: Machine) => boolean;
+
+/** The machines of all groups, and the calls between them: late, lost, doubled, replayed or cut off. Null stands for a Worker. */
+export class Network implements Wire {
+  readonly bucket: Bucket;
+  readonly oracle: Oracle;
+  readonly barriers = new Set<Barrier>();
+  /** Called when the split of a leader has come to another step, before the leader's messages leave. */
+  onStep: (leader: Machine) => void = () => {};
+  readonly #world: SplitWorld;
+  readonly #machines = new Map<string, Machine>();
+
+  constructor(world: SplitWorld) {
+    this.#world = world;
+    this.bucket = new Bucket(world);
+    this.oracle = new Oracle(world);
+  }
+
+  get machines(): readonly Machine[] {
+    return [...this.#machines.values()];
+  }
+
+  /** As on the platform, an object exists from its first call on. */
+  machine(group: string, id: NodeId): Machine {
+    const machine = this.#machines.get(`${group}/${id}`) ?? new Machine(group, id, this.#world, this);
+    this.#machines.set(machine.name, machine);
+    return machine;
+  }
+
+  stepped(machine: Machine, node: Node, before: Status | null): void {
+    this.oracle.stepped(machine, node, before);
+    const { role, split } = machine.status ?? {};
+    if (role === "leader" && split !== undefined && split.step !== before?.split?.step) this.onStep(machine);
+  }
+
+  send(from: Machine, id: NodeId, messages: readonly Message[], failed: () => void): void {
+    const { scheduler, plan } = this.#world;
+    const to = this.machine(from.group, id);
+    const timer = scheduler.after(plan.network.timeoutMs, failed);
+    const respond = (answers: readonly Message[]): void =>
+      this.#travel(to, from, () => {
+        timer.cancel();
+        if (answers.length > 0) from.receive(answers, () => {});
+      });
+    this.#repeating(() => this.#travel(from, to, () => to.receive(messages, respond)));
+  }
+
+  /** Calls `done` once; with null if no answer comes in time. */
+  call(
+    from: Machine | null,
+    { cluster, id }: NodeAddress,
+    request: Request,
+    { timeoutMs, mayHandOn, known }: Terms,
+    done: (reply: Reply | null) => void,
+  ): void {
+    const world = this.#world;
+    const to = this.machine(cluster, id);
+    let isOver = false;
+    const settle = (reply: Reply | null): void => {
+      if (isOver) return;
+      isOver = true;
+      timer.cancel();
+      world.say(() => `${from?.name ?? "Worker"} → ${to.name} ${shown(request)}: ${shown(reply?.answer)}`);
+      done(reply);
+    };
+    const timer = world.scheduler.after(timeoutMs + world.timeoutMs / 2, () => settle(null));
+    const arrive = (): void =>
+      to.request(request, timeoutMs, mayHandOn, (answer, node) => {
+        const members = known === undefined ? null : node.membersAfter(known);
+        this.#travel(to, from, () => settle({ answer, members, groups: node.identity?.groups }));
+      });
+    const go = (): void => this.#travel(from, to, arrive);
+    // The platform never repeats a command. Calls between groups must bear it.
+    if (from !== null && from.group !== cluster) this.#repeating(go);
+    else go();
+  }
+
+  #repeating(go: () => void): void {
+    const world = this.#world;
+    const { doubling, replay } = world.plan.network;
+    go();
+    if (world.strikes(doubling, "call doubled")) go();
+    if (world.strikes(replay, "call replayed late"))
+      world.scheduler.after(world.random.float() ** 2 * world.timeoutMs * 30, go);
+  }
+
+  #travel(from: Machine | null, to: Machine | null, arrive: () => void): void {
+    const world = this.#world;
+    const { random, plan, scheduler } = world;
+    const { loss, latencyMsMin, latencyMsMax, slow, slowMsMax } = plan.network;
+    if (world.strikes(from === null || to === null ? plan.clients.loss : loss, "message lost")) return;
+    const lateMs = world.strikes(slow, "message late") ? random.float() * slowMsMax : 0;
+    scheduler.after(latencyMsMin + random.float() * latencyMsMax + lateMs, () => {
+      if (this.#isCut(from, to)) world.marks.count("fault: message cut off");
+      else arrive();
+    });
+  }
+
+  /** A lost machine commits nothing more and serves no Worker. But the nodes of other groups may still reach it. */
+  #isCut(from: Machine | null, to: Machine | null): boolean {
+    const isLost = from?.isLost === true || to?.isLost === true;
+    if (from === null || to === null) return isLost;
+    return (isLost && from.group === to.group) || [...this.barriers].some((isCut) => isCut(from, to));
+  }
+}
+
+const hidden = ["records", "data", "state", "settings", "identity", "configuration", "batches", "regions"];
+
+function shown(value: unknown): string {
+  const shorten = (key: string, field: unknown): unknown => {
+    if (key === "entries" && Array.isArray(field)) return field.map(({ index }) => index);
+    return hidden.includes(key) && typeof field === "object" ? undefined : field;
+  };
+  return JSON.stringify(value, shorten) ?? "no answer";
+}

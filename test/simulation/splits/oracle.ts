@@ -1,0 +1,258 @@
+import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/log/limits.ts";
+import { toList, toText, unpack } from "../../../src/log/packed.ts";
+import { firstSlotsOf, groupNameAt, groupsMax, hasSlot, slotOf } from "../../../src/log/slot.ts";
+import { stepKey } from "../../../src/log/splits.ts";
+import type { LogEntry } from "../../../src/log/types.ts";
+import type { Node } from "../../../src/node/node.ts";
+import { type Identity, initialConfiguration, isMember } from "../../../src/raft/configuration.ts";
+import type { Entry } from "../../../src/raft/types.ts";
+import { toLogEntry } from "../../../src/storage/row.ts";
+import type { Answer, Request } from "../../../src/transport/protocol.ts";
+import type { Status } from "../../../src/transport/status.ts";
+import { require } from "../checks/finding.ts";
+import { checkAnswer, probe } from "./answers.ts";
+import { Ledger, type Version } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
+import type { SplitWorld } from "./world.ts";
+
+/** Knows what every group has committed, and checks the invariants of splits after each step of a node. */
+export class Oracle {
+  /** The names of the logs of which a forced recovery has lost or revived entries. Nothing is promised for them. */
+  readonly harmed = new Set<string>();
+  /** The records that any group has committed, with the name of their log. */
+  readonly committed = new Map<number, string>();
+  readonly #world: SplitWorld;
+  readonly #ledgers = new Map<string, Ledger>();
+  /** The nodes that have said that they are born, and those that have said that they never will be. */
+  readonly #born = new Set<string>();
+  readonly #givenUp = new Set<string>();
+
+  constructor(world: SplitWorld) {
+    this.#world = world;
+  }
+
+  /** The ledgers of the groups that have slots, in the order of their slots. */
+  get ledgers(): readonly Ledger[] {
+    return [...this.#ledgers.values()].filter((one) => !one.isCancelled).sort((a, b) => a.from - b.from);
+  }
+
+  bootstrap(identity: Identity): void {
+    const { cluster, configuration } = identity;
+    this.#ledgers.set(cluster, new Ledger(cluster, firstSlotsOf(identity), configuration, null));
+  }
+
+  /** The newest life of a name, found as a Worker finds it: from the name's own slot, along the pointers. */
+  find(name: string): Version | null {
+    let slot = slotOf(name);
+    for (let hops = 0; ; hops += 1) {
+      const ledger = this.#owner(slot);
+      const next = ledger.pointer(name);
+      if (next === null) return ledger.version(name);
+      require(hops < groupsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
+      slot = next;
+    }
+  }
+
+  /** Notes a request as it arrives. Returns the check of its answer. */
+  asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void {
+    const { last = 0, configuration: before } = this.#ledgers.get(machine.group) ?? {};
+    return (answer, readable) => {
+      if (answer.kind === "failure" || answer.kind === "found") return;
+      require(machine.isStarted, "unborn", () => `${machine.name} gives an answer`);
+      const ledger = this.#ledgerOf(machine);
+      if (ledger === null) return;
+      checkAnswer(machine.name, request, answer, readable, ledger);
+      if (request.kind !== "query" || request.consistency === "local" || answer.kind !== "result") return;
+      const isRewound = before?.recoveryTerm !== ledger.configuration.recoveryTerm;
+      require(isRewound || answer.index >= last, "fresh reads", () =>
+        `${machine.name} reads at ${answer.index}, although ${last} was committed before`);
+    };
+  }
+
+  /** An answer leaves a machine. From now on its node must keep what it says of its birth. */
+  left({ name, status }: Machine, request: Request, answer: Answer): void {
+    if (request.kind !== "found" || answer.kind !== "found") return;
+    const isOwnPlan = request.identity.origin?.recoveryTerm === status?.identity.origin?.recoveryTerm;
+    if (answer.state === "born") this.#born.add(name);
+    if (answer.state === "given-up" && isOwnPlan) this.#givenUp.add(name);
+  }
+
+  stepped(machine: Machine, node: Node, before: Status | null): void {
+    const { status, name } = machine;
+    if (status?.phase !== "started") return;
+    require(this.#ledgers.has(machine.group), "birth", () => `${name} runs, and no split is committed`);
+    const ledger = this.#ledgerOf(machine);
+    if (ledger === null) return;
+    if (status.configuration.recoveryTerm > ledger.configuration.recoveryTerm) {
+      if (status.commitIndex < status.configurationIndex) return;
+      this.#recover(machine, ledger, status.configurationIndex);
+    }
+    while (ledger.last < status.commitIndex) this.#commit(ledger, entryAt(machine, ledger.last + 1));
+    const [own, due] = [machine.disk.storage.appended, ledger.entries].map((all) =>
+      all.get(status.commitIndex),
+    );
+    require(!own || !due || own.checksum === due.checksum, "one log", () =>
+      `${name} has committed another entry ${status.commitIndex}`);
+    if (status.identity.origin !== undefined && before?.phase !== "started")
+      this.#birth(machine, node, ledger);
+    if (status.snapshotIndex !== before?.snapshotIndex) this.#compacted(name, status.snapshotIndex, ledger);
+  }
+
+  /** Null for a node from before its group's forced recovery: its log is no longer the group's. */
+  #ledgerOf({ group, status }: Machine): Ledger | null {
+    const ledger = this.#ledgers.get(group);
+    const recoveryTerm = status?.configuration.recoveryTerm ?? 0;
+    return ledger === undefined || recoveryTerm < ledger.configuration.recoveryTerm ? null : ledger;
+  }
+
+  /** A new group owns its slots from the step `split` on, even if a forced recovery has lost that step. */
+  #owner(slot: number): Ledger {
+    return this.ledgers.findLast((ledger) => ledger.beganWith(slot)) as Ledger;
+  }
+
+  #birth({ name, status }: Machine, { replica }: Node, ledger: Ledger): void {
+    require(!this.#givenUp.has(name), "birth", () => `${name} is born, although it had given up`);
+    this.#world.marks.count("reached: a node was born");
+    const index = replica?.readableIndex ?? null;
+    // Messages that waited for the birth may have brought a part of a snapshot.
+    if (index === null && (status?.lastIndex ?? 0) > ledger.bornAt) return;
+    require(replica !== null && index !== null && index >= ledger.bornAt, "birth", () =>
+      `${name} starts, and can't read up to ${ledger.bornAt}`);
+    probe(name, replica, index, ledger);
+  }
+
+  #compacted(node: string, index: number, ledger: Ledger): void {
+    for (const { from, group } of this.ledgers.filter(({ parent }) => parent === ledger))
+      require(index <= (ledger.step(from, "split") ?? index) ||
+        ledger.step(from, "released") !== null, "rows stay", () =>
+        `${node} has compacted up to ${index}, and ${group} is not released`);
+  }
+
+  /** Makes the ledger that of the survivor, whose recovery is the entry at `index`. */
+  #recover(survivor: Machine, ledger: Ledger, index: number): void {
+    const differs = (at: number): boolean => {
+      const own = survivor.disk.storage.appended.get(at);
+      return at > ledger.bornAt && own !== undefined && own.checksum !== ledger.entries.get(at)?.checksum;
+    };
+    const harm = (entry: Entry): void => {
+      const logged = toLogEntry(entry);
+      if (logged === null) return;
+      const name = ledger.nameIn(logged);
+      this.harmed.add(name === ALIASES_LOG && logged.kind === "document" ? logged.key : name);
+    };
+    let shared = Math.min(ledger.last, index - 1);
+    while (differs(shared)) shared -= 1;
+    for (const entry of ledger.entries.values()) if (entry.index > shared) harm(entry);
+    ledger.rewind(shared);
+    this.#world.marks.count("reached: a majority was given up");
+    while (ledger.last < index) {
+      const entry = entryAt(survivor, ledger.last + 1);
+      harm(entry);
+      ledger.add(entry);
+    }
+  }
+
+  #commit(ledger: Ledger, entry: Entry): void {
+    const { group } = ledger;
+    require(!ledger.isCancelled, "one owner", () => `${group} commits, although it is cancelled`);
+    const logged = toLogEntry(entry);
+    const before = logged && ledger.version(ledger.nameIn(logged));
+    const version = ledger.add(entry);
+    this.#world.say(() => `${group} commits ${entry.index}: ${describe(entry, logged, version)}`);
+    if (logged === null || version === null) return;
+    if (logged.kind === "document" && version.name === GROUPS_LOG) this.#stepped(ledger, logged.key);
+    if (logged.kind === "document" && version.name === ALIASES_LOG) {
+      require(this.#owner(slotOf(logged.key)) === ledger, "one owner", () =>
+        `${group} aliases ${logged.key}`);
+      this.#world.marks.count("reached: an alias was written");
+    }
+    if (systemLogs.includes(version.name)) return;
+    if (this.#owner(version.slot) !== ledger) this.#checkClearing(ledger, logged, version);
+    else this.#checkEntry(ledger, logged, before, version);
+  }
+
+  /** A group may only delete the logs of other groups, and the old group only once it has released the new one. */
+  #checkClearing(ledger: Ledger, { kind }: LogEntry, { name, slot, index }: Version): void {
+    const heir = this.ledgers.find((one) => one.parent === ledger && one.beganWith(slot));
+    const isReleased = heir === undefined || ledger.step(heir.from, "released") !== null;
+    require(kind === "delete" && isReleased, "one owner", () =>
+      `${ledger.group} commits ${index}, ${kind} of ${name}, which belongs to ${this.#owner(slot).group}`);
+  }
+
+  #checkEntry(ledger: Ledger, logged: LogEntry, before: Version | null, version: Version): void {
+    const { name, records, state, index } = version;
+    const where = (): string => `entry ${index} of ${ledger.group}, about ${name}`;
+    for (const record of records.slice(logged.start)) {
+      const isNew = !this.committed.has(record) || this.harmed.has(name);
+      require(isNew, "exactly once", () => `record ${record} is stored again by ${where()}`);
+      this.committed.set(record, name);
+    }
+    const end = before?.records.length ?? 0;
+    if (logged.kind !== "create") {
+      const isInOrder = logged.start === end && logged.timestamp >= (before?.timestamp ?? 0);
+      require(isInOrder && before?.log === logged.log && !before.deleted, "nothing goes back", where);
+      return;
+    }
+    require(state.beyond >= end && (state.fork !== null || state.start >= end), "nothing goes back", where);
+    if (state.slot !== undefined) this.#world.marks.count("reached: a plain log stored its slot");
+    if (!hasSlot(ledger.slots(), slotOf(name)))
+      this.#world.marks.count("reached: a log began away from its name");
+    this.#checkName(name);
+  }
+
+  /** Each life of a name that any group owns is the one that a Worker finds. */
+  #checkName(name: string): void {
+    if (this.harmed.has(name)) return;
+    for (const ledger of this.ledgers) {
+      const version = ledger.version(name);
+      if (version === null || this.#owner(version.slot) !== ledger) continue;
+      require(this.find(name) === version, "names are found", () => `${name} of ${ledger.group} is hidden`);
+    }
+  }
+
+  #stepped(ledger: Ledger, key: string): void {
+    const { marks } = this.#world;
+    const [, slot, step] = key.split(":");
+    const at = Number(slot);
+    const group = groupNameAt("main", at);
+    const heir = this.#ledgers.get(group);
+    const plan = ledger.version(GROUPS_LOG)?.documents.get(stepKey(at, "planned"));
+    const [regions, recoveryTerm] = unpack(plan?.value ?? new Uint8Array());
+    const isInDoubt = at !== ledger.from && recoveryTerm !== ledger.configuration.recoveryTerm;
+    marks.count(`reached: step ${step}${isInDoubt && step !== "cleared" ? ", in doubt" : ""}`);
+    if (step === "planned") marks.count(`reached: a split by ${this.#world.plan.cause}`);
+    if (step === "split" && heir === undefined) {
+      const slots = { from: at, until: ledger.slots(ledger.last - 1).until };
+      const configuration = initialConfiguration(toList(regions).map(toText));
+      this.#ledgers.set(group, new Ledger(group, slots, configuration, ledger));
+      if (ledger.parent !== null) marks.count("reached: a new group split");
+      for (const name of ledger.names) this.#checkName(name);
+    }
+    if (heir === undefined) return;
+    if (step === "cancelled") {
+      require(heir.last === heir.bornAt, "one owner", () => `${group} is cancelled after it has committed`);
+      heir.isCancelled = true;
+    }
+    if (step !== "released" || isInDoubt) return;
+    for (const id of toList(regions).map((_, place) => place + 1)) {
+      if (this.#born.has(`${group}/${id}`)) continue;
+      require(!isMember(heir.configuration, id), "rows stay", () =>
+        `${group} is released without node ${id}`);
+      marks.count("reached: an unborn node was replaced");
+    }
+  }
+}
+
+function entryAt({ disk, name }: Machine, index: number): Entry {
+  const entry = disk.storage.appended.get(index);
+  require(entry !== undefined, "one log", () => `${name} is the first to commit ${index}, and lacks it`);
+  return entry;
+}
+
+function describe({ kind, data }: Entry, logged: LogEntry | null, version: Version | null): string {
+  if (logged === null || version === null) return `${kind} ${new TextDecoder().decode(data)}`;
+  const { name, log, slot, records, state } = version;
+  const key = logged.kind === "document" ? ` ${logged.key}` : "";
+  const source = state.fork === null ? "" : `, fork of ${state.fork.source}`;
+  return `${logged.kind} ${name}${key} (life ${log}, slot ${slot}, tail ${records.length}${source})`;
+}

@@ -1,0 +1,76 @@
+import type { NodeOptions } from "../../../src/node/options.ts";
+import { drawPlan } from "../world/draw-plan.ts";
+import type { Plan } from "../world/plan.ts";
+import { Random } from "../world/random.ts";
+
+/** What a seed decides for a run with splits. An interval of 0 means never. */
+export interface SplitPlan extends Plan {
+  /** The groups of the bootstrap. */
+  readonly groups: number;
+  /** Why groups split. */
+  readonly cause: "hand" | "load" | "storage";
+  readonly splitEveryMs: number;
+  readonly transferEveryMs: number;
+  readonly changeEveryMs: number;
+  /** The chance that a fault strikes just when a leader writes a step of a split. */
+  readonly ambush: number;
+  /** Whether one group may lose its majority for good. */
+  readonly losesMajority: boolean;
+  /** The most bytes that pad a record. */
+  readonly paddingMax: number;
+}
+
+/** Takes the faults from the plan for one group, but makes them milder: a split needs calm moments to get anywhere. */
+export function drawSplitPlan(seed: number): SplitPlan {
+  const plan = drawPlan(seed);
+  const random = new Random(seed ^ 0x5157);
+  const { electionTimeoutMs: timeoutMs } = plan.options;
+  const every = (timeouts: number): number => timeoutMs * timeouts * (0.5 + random.float());
+  const cause = random.pick(["hand", "hand", "hand", "hand", "hand", "hand", "load", "storage"] as const);
+  const regions = ["weur", "enam", "apac"].slice(0, random.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 3]));
+  const { network, disk, clock, clients } = plan;
+  return {
+    ...plan,
+    nodes: regions.length,
+    regions,
+    options: drawOptions(plan.options, cause, random),
+    network: {
+      ...network,
+      latencyMsMax: timeoutMs * random.pick([0.02, 0.05, 0.15]),
+      loss: network.loss / 4,
+      slow: network.slow / 2,
+    },
+    disk: { ...disk, stall: disk.stall / 2 },
+    // A node that nobody calls depends on its alarm alone.
+    clock: { ...clock, alarmMissing: 0, alarmLate: clock.alarmLate / 3 },
+    clients: { ...clients, loss: clients.loss / 2, thinkMsMax: timeoutMs * random.pick([0.5, 1, 2]) },
+    groups: random.pick([1, 1, 1, 1, 2]),
+    cause,
+    splitEveryMs: cause === "hand" ? every(4) : 0,
+    transferEveryMs: random.chance(0.4) ? every(6) : 0,
+    changeEveryMs: random.chance(0.4) ? every(15) : 0,
+    ambush: random.pick([0.2, 0.5, 0.8]),
+    losesMajority: random.chance(0.4),
+    paddingMax: cause === "storage" ? 700 : 24,
+  };
+}
+
+function drawOptions(options: NodeOptions, cause: SplitPlan["cause"], random: Random): NodeOptions {
+  const { electionTimeoutMs } = options;
+  return {
+    ...options,
+    heartbeatMs: electionTimeoutMs / random.pick([2, 3]),
+    appendBytesMax: random.pick(cause === "storage" ? [8_000] : [200, 1_000, 65_536]),
+    uncommittedBytesMax: random.pick([200, 1_000_000, 1_000_000, 1_000_000]),
+    inflightMax: random.pick([2, 8]),
+    requestsMax: 1_000,
+    readersMax: 1_000,
+    tailEntries: random.pick([1, 3, 10, 10_000]),
+    storageBytesMax: cause === "storage" ? 320_000 : Number.MAX_SAFE_INTEGER,
+    split: {
+      groupsMax: cause === "hand" ? 1 : 4,
+      writesPerSecond: cause === "load" ? 1 : 1_000_000,
+      afterMs: electionTimeoutMs * (cause === "hand" ? random.pick([8, 30]) : 4),
+    },
+  };
+}

@@ -1,0 +1,63 @@
+import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import { clusterOf, groupsOf, inIdentity } from "../../../src/routing/cluster.ts";
+import "../fatal-invariants.ts";
+import { Finding } from "../checks/finding.ts";
+import { Histories } from "../clients/history.ts";
+import type { Run } from "../summary.ts";
+import { startLulls } from "../world/lulls.ts";
+import { startClients } from "./clients.ts";
+import { Finale } from "./finale.ts";
+import { Nemesis } from "./nemesis.ts";
+import { Network } from "./network.ts";
+import { Operator } from "./operator.ts";
+import { SplitWorld } from "./world.ts";
+
+/** Runs a cluster whose groups split, with its clients and faults, for about `events` events. Then heals it and judges. */
+export async function simulateSplits(seed: number, events: number, readable = false): Promise<Run> {
+  const world = new SplitWorld(seed, readable);
+  const network = new Network(world);
+  const report = console.error;
+  // Nodes tell an operator of forced recoveries and of damaged bytes.
+  console.error = () => {};
+  let finding: string | null = null;
+  try {
+    await play(world, network, events);
+    for (const { disk } of network.machines) disk.recycle();
+  } catch (error) {
+    finding = error instanceof Finding ? error.message : `no exception: ${(error as Error).stack}`;
+  } finally {
+    console.error = report;
+  }
+  const { scheduler, trace, marks, plan } = world;
+  world.say(() => JSON.stringify(plan));
+  const lines = trace.lines ?? [];
+  return { seed, events: scheduler.events, finding, traceHash: trace.hash, lines, marks: marks.counts };
+}
+
+async function play(world: SplitWorld, network: Network, events: number): Promise<void> {
+  const { regions, groups } = world.plan;
+  for (const { name, members } of groupsOf(clusterOf("main", regions, groups))) {
+    const identities = members.map(({ id }) => ({
+      ...bootstrapIdentity(name, id, regions),
+      ...inIdentity(groups),
+    }));
+    for (const identity of identities) {
+      if (identity.id === 1) network.oracle.bootstrap(identity);
+      network.machine(name, identity.id).hire(identity);
+    }
+  }
+  const ground = { world, network, histories: new Histories() };
+  const operator = new Operator(world, network);
+  startClients(ground);
+  startLulls(world);
+  operator.start();
+  new Nemesis(world, network, operator).start();
+  await world.runUntil(() => world.scheduler.events >= events);
+  let isOver = false;
+  const finale = new Finale(ground, operator).run().then(() => {
+    isOver = true;
+  });
+  world.spawn(finale);
+  await world.runUntil(() => isOver);
+  if (!isOver) throw new Finding("the run ends", "nothing happens any more");
+}

@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { replayCommand, splitEvents } from "../replay-command.ts";
+import { simulateSplits } from "./simulate.ts";
+
+const seeds = [2, 5, 6];
+
+test("some seeds with splits find nothing, and their splits get to the end", async () => {
+  const marks: string[] = [];
+  for (const seed of seeds) {
+    const run = await simulateSplits(seed, splitEvents);
+    expect(run.finding, replayCommand(seed, splitEvents, true)).toBeNull();
+    marks.push(...run.marks.keys());
+  }
+  for (const step of ["split", "released", "cleared"]) expect(marks).toContain(`reached: step ${step}`);
+});
+
+test("the same seed gives the same run, although the routing is asynchronous", async () => {
+  const first = await simulateSplits(2, 1_000);
+  const second = await simulateSplits(2, 1_000, true);
+  expect([second.traceHash, second.events]).toEqual([first.traceHash, first.events]);
+  expect(second.lines.join("\n")).toMatch(/main commits \d+: create log-/);
+});

@@ -1,0 +1,82 @@
+import { setImmediate } from "node:timers/promises";
+import { Random } from "../world/random.ts";
+import { Scheduler } from "../world/scheduler.ts";
+import { Marks, Trace } from "../world/trace.ts";
+import type { Surroundings } from "../world/world.ts";
+import { drawSplitPlan, type SplitPlan } from "./plan.ts";
+
+/**
+ * What all parts of a run with splits share. The Worker's routing is asynchronous, so its promises run between two timers, until
+ * all of them wait again. That keeps a run deterministic.
+ */
+export class SplitWorld implements Surroundings {
+  readonly plan: SplitPlan;
+  readonly random: Random;
+  readonly scheduler = new Scheduler();
+  readonly trace: Trace;
+  readonly marks = new Marks();
+  healed = false;
+  quietUntil = 0;
+  #hasResolved = false;
+  readonly #errors: unknown[] = [];
+
+  constructor(seed: number, readable: boolean) {
+    this.plan = drawSplitPlan(seed);
+    this.random = new Random(~seed);
+    this.trace = new Trace(readable);
+  }
+
+  get timeoutMs(): number {
+    return this.plan.options.electionTimeoutMs;
+  }
+
+  say(describe: () => string): void {
+    this.trace.say(this.scheduler.now, describe);
+  }
+
+  /** Whether a fault strikes now. */
+  strikes(chance: number, fault: string): boolean {
+    const doesStrike = !this.healed && this.random.chance(chance);
+    if (doesStrike) this.marks.count(`fault: ${fault}`);
+    return doesStrike;
+  }
+
+  /** A promise that a timer resolves. All promises of a run must come from here. */
+  promise<T>(begin: (resolve: (value: T) => void) => void): Promise<T> {
+    return new Promise((resolve) =>
+      begin((value) => {
+        this.#hasResolved = true;
+        resolve(value);
+      }),
+    );
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.promise((resolve) => this.scheduler.after(ms, resolve));
+  }
+
+  /** Lets work run beside the rest. Its error ends the run. */
+  spawn(work: Promise<void>): void {
+    this.#hasResolved = true;
+    work.catch((error: unknown) => this.#errors.push(error));
+  }
+
+  /** Does something again and again until the faults are over, about once in `everyMs`; 0: never. */
+  repeat(everyMs: number, act: () => void): void {
+    if (everyMs === 0) return;
+    this.scheduler.after(2 * everyMs * this.random.float(), () => {
+      if (this.healed) return;
+      act();
+      this.repeat(everyMs, act);
+    });
+  }
+
+  async runUntil(isOver: () => boolean): Promise<void> {
+    do {
+      if (!this.#hasResolved) continue;
+      await setImmediate();
+      this.#hasResolved = false;
+      if (this.#errors.length > 0) throw this.#errors[0];
+    } while (!isOver() && this.scheduler.step());
+  }
+}
