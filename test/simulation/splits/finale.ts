@@ -91,10 +91,14 @@ export class Finale {
     );
     if (puller !== undefined) return `${puller.name} still pulls`;
     for (const ledger of network.oracle.ledgers)
-      for (const { name, status } of this.#members(ledger)) {
+      for (const { name, status, disk } of this.#members(ledger)) {
         if (status?.split !== undefined) return `${name} is at the step ${status.split.step}`;
         if (status?.commitIndex !== ledger.last) return `${name} lags`;
         if (world.plan.options.sleepAfterMs > 0 && !status.asleep) return `${name} is awake`;
+        // A follower may still remove rows in its sleep.
+        const isForeign = (log: number): boolean => !hasSlot(ledger.slots(), ledger.life(log)?.slot ?? -1);
+        if (status.asleep && disk.livesWithRecords.some(isForeign))
+          return `${name} keeps records of other groups`;
       }
     return null;
   }
@@ -104,7 +108,7 @@ export class Finale {
     return machines.filter(({ hasGivenUp }) => !hasGivenUp);
   }
 
-  /** A member answers as its ledger does. Once it sleeps, it has no records of other groups. */
+  /** A member answers as its ledger does. */
   #checkRows(machine: Machine, ledger: Ledger): void {
     const { name } = machine;
     machine.step(({ replica }) => {
@@ -112,11 +116,6 @@ export class Finale {
       require(replica !== null && index !== null, "all groups serve", () => `${name} can't be read`);
       probe(name, replica, index, ledger);
     });
-    if (!machine.status?.asleep) return;
-    const foreign = machine.disk.livesWithRecords.filter(
-      (log) => !hasSlot(ledger.slots(), ledger.life(log)?.slot ?? -1),
-    );
-    require(foreign.length === 0, "all splits end", () => `${name} keeps records of the lives ${foreign}`);
   }
 
   #checkHistories(): void {

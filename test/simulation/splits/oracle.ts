@@ -26,6 +26,8 @@ export class Oracle {
   /** The nodes that have said that they are born, and those that have said that they never will be. */
   readonly #born = new Set<string>();
   readonly #givenUp = new Set<string>();
+  /** Where the log of each node ends. */
+  readonly #lastIndexes = new Map<string, number>();
 
   constructor(world: SplitWorld) {
     this.#world = world;
@@ -80,6 +82,7 @@ export class Oracle {
   stepped(machine: Machine, node: Node, before: Status | null): void {
     const { status, name } = machine;
     if (status?.phase !== "started") return;
+    this.#lastIndexes.set(name, status.lastIndex);
     require(this.#ledgers.has(machine.group), "birth", () => `${name} runs, and no split is committed`);
     const ledger = this.#ledgerOf(machine);
     if (ledger === null) return;
@@ -222,6 +225,10 @@ export class Oracle {
     marks.count(`reached: step ${step}${isInDoubt && step !== "cleared" ? ", in doubt" : ""}`);
     if (step === "planned") marks.count(`reached: a split by ${this.#world.plan.cause}`);
     if (step === "split" && heir === undefined) {
+      for (const voter of ledger.configuration.voters.map((id) => `${ledger.group}/${id}`))
+        require((this.#lastIndexes.get(voter) ?? 0) >=
+          (plan?.version ?? 0), "any survivor knows the plan", () =>
+          `${group} is split off, and ${voter} lacks the plan`);
       const slots = { from: at, until: ledger.slots(ledger.last - 1).until };
       const configuration = initialConfiguration(toList(regions).map(toText));
       this.#ledgers.set(group, new Ledger(group, slots, configuration, ledger));

@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
-const seeds = [2, 5, 6];
+/** Seed 145 once found that a split in doubt was released with one born node, and left the new group without a majority. */
+const seeds = [2, 5, 68, 145];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const marks: string[] = [];
