@@ -114,7 +114,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: splitter,
     original: "matchIndex >= split.steps.planned",
     fault: "true",
-    seed: 1,
+    seed: 332,
   },
   {
     name: "split: a node forgets that it has given up",
