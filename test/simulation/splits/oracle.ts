@@ -19,8 +19,8 @@ import type { SplitWorld } from "./world.ts";
 export class Oracle {
   /** The names of the logs of which a forced recovery has lost or revived entries. Nothing is promised for them. */
   readonly harmed = new Set<string>();
-  /** The records that any group has committed, with the name of their log. */
-  readonly committed = new Map<number, string>();
+  /** The records that any group has committed. */
+  readonly #records = new Set<number>();
   readonly #world: SplitWorld;
   readonly #ledgers = new Map<string, Ledger>();
   /** The nodes that have said that they are born, and those that have said that they never will be. */
@@ -186,9 +186,10 @@ export class Oracle {
     const { name, records, state, index } = version;
     const where = (): string => `entry ${index} of ${ledger.group}, about ${name}`;
     for (const record of records.slice(logged.start)) {
-      const isNew = !this.committed.has(record) || this.harmed.has(name);
+      // Commands have no dates here, so a repeated creation can follow a deletion.
+      const isNew = logged.kind === "create" || !this.#records.has(record) || this.harmed.has(name);
       require(isNew, "exactly once", () => `record ${record} is stored again by ${where()}`);
-      this.committed.set(record, name);
+      this.#records.add(record);
     }
     const end = before?.records.length ?? 0;
     if (logged.kind !== "create") {
