@@ -160,7 +160,11 @@ export class Node {
   #found(request: FoundRequest, waitMs: number, answer: (answer: FoundAnswer) => void): void {
     const report = (): void => {
       const { state = "born", upTo = 0 } = this.#founding ?? {};
-      const born = this.#member && { members: membersOf(committedConfiguration(this.#member.raft.state)) };
+      const member = this.#member;
+      const born = member && {
+        members: membersOf(committedConfiguration(member.raft.state)),
+        hasCommitted: member.raft.state.commitIndex > member.splits.bornAt,
+      };
       answer({ kind: "found", state, upTo, ...born });
     };
     // A first node that was replaced and lost its storage is set up again without an origin, to name the members: see `leaveSigns`.

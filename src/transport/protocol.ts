@@ -285,6 +285,8 @@ export interface FoundAnswer {
   readonly upTo: number;
   /** Once it is born: the members of its committed configuration. */
   readonly members?: readonly NodeId[];
+  /** Once it is born: whether it knows of a commit in its own group. */
+  readonly hasCommitted?: boolean;
 }
 
 export interface OutcomeAnswer<O extends Outcome = Outcome> {

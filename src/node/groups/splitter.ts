@@ -164,10 +164,13 @@ export class Splitter {
     const isSplit = split.steps.split !== NEVER;
     if (this.#parts.splits.isInDoubt(split)) {
       if (contacts.some(({ answer }) => answer === undefined)) return null;
-      // A born node may hold acknowledged records, whatever the others say: it may have gone on alone, or they lost their storage.
-      if (count("born") > 0) return isSplit ? "released" : "split";
+      // One born node is not enough: the others give up, and could leave the new group unable to serve. But if it has committed
+      // anything, it may hold acknowledged records. Then the others only seem unborn, because they have lost their storage.
+      const canServe = contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2;
+      if (canServe || contacts.some(({ answer }) => answer?.hasCommitted))
+        return isSplit ? "released" : "split";
       // Without a majority the new group has never committed anything, and never will.
-      return count("given-up") > contacts.length / 2 ? "cancelled" : null;
+      return count("given-up") >= contacts.length / 2 ? "cancelled" : null;
     }
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
     // Whichever member survives a lost majority must know of the plan.
