@@ -140,8 +140,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: lists have the logs of the other half",
     file: "src/node/reading/queries.ts",
-    original: "holds(slots, life)",
-    fault: "true",
+    original: "({ life }) => holds(slots, life)",
+    fault: "() => true",
     seed: 2,
   },
   {

@@ -77,6 +77,8 @@ function gist(result: QueryResult): unknown {
       return result.documents.map(({ key, version, value }) => [key, version, [...value]]);
     case "names":
       return result.names;
+    case "ends":
+      return result.ends.map(({ name }) => name);
     case "moved":
       return { movedTo: result.slot };
     default:
@@ -87,6 +89,7 @@ function gist(result: QueryResult): unknown {
 function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledger): unknown {
   const isThere = (name: string): boolean =>
     ledger.version(name, index)?.deleted === false && ledger.pointer(name, index) === null;
+  if (query.kind === "ends") return query.names.filter(isThere);
   if (!("name" in query)) return ledger.names.filter(isThere);
   const movedTo = ledger.pointer(query.name, index);
   if (movedTo !== null) return { movedTo };
