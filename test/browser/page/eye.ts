@@ -115,8 +115,9 @@ export function remarks(): string[] {
   const controls = [
     ...open.querySelectorAll("a[href], button, input, select, textarea, summary, [role=switch]"),
   ].filter((control) => !isUnseen(control));
+  // A link that wraps has a box in each line, and does not cover the text beside it.
   const boxes = controls
-    .map((control) => ({ control, box: control.getBoundingClientRect() }))
+    .flatMap((control) => Array.from(control.getClientRects(), (box) => ({ control, box })))
     .filter(({ control, box }) => control instanceof HTMLElement && !isScrolledAway(control, box));
   const texts = document.createTreeWalker(open, NodeFilter.SHOW_TEXT);
   while (texts.nextNode()) {
