@@ -105,8 +105,9 @@ async function runDisturbed(url: string, disturbances: readonly Disturbance[]): 
 }
 
 /** Waits until the next disturbance is due. False: the suite is over. */
-const isDue = (over: AbortSignal): Promise<boolean> =>
-  setTimeout(EVERY_MS, true, { signal: over }).catch(() => false);
+function isDue(over: AbortSignal): Promise<boolean> {
+  return setTimeout(EVERY_MS, true, { signal: over }).catch(() => false);
+}
 
 /** Hands leadership to the next node again and again. */
 async function moveLeader(url: string, over: AbortSignal): Promise<string> {
