@@ -149,6 +149,6 @@ export const splitMutants: readonly SplitMutant[] = [
     file: splitter,
     original: "contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2",
     fault: 'count("born") > 0 && count("given-up") <= contacts.length / 2',
-    seed: 145,
+    seed: 450,
   },
 ];
