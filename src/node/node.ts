@@ -93,8 +93,7 @@ export class Node {
     const { configuration } = state;
     const { recoveryTerm, index: configurationIndex } = markOf(state);
     if (compareMarks({ recoveryTerm, index: configurationIndex }, known) <= 0) return null;
-    const members = votersOf(configuration).map((id) => ({ id, region: configuration.regions[id] ?? "" }));
-    return { members, configurationIndex, recoveryTerm };
+    return { members: votersIn(configuration), configurationIndex, recoveryTerm };
   }
 
   /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another identity already. */
@@ -142,6 +141,10 @@ export class Node {
     mayHandOn: boolean,
     answer: (answer: Answer) => void,
   ): () => void {
+    if (request.kind === "query" && request.query.kind === "pull" && this.#member !== null) {
+      const voters = votersIn(this.#member.raft.state.configuration);
+      return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
+    }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
     else if (this.#founding === null) answer({ kind: "failure", reason: "no-such-cluster", leader: null });
@@ -207,6 +210,9 @@ export class Node {
     return this.#boot === null ? null : statusOf(this.#boot, this.#member, this.#host.now());
   }
 }
+
+const votersIn = (configuration: Configuration): Members["members"] =>
+  votersOf(configuration).map((id) => ({ id, region: configuration.regions[id] ?? "" }));
 
 /** Serves a request, and adds the node's splits to the answer. Any node refuses the slots of other groups at once, even in its sleep. */
 function serveIn(

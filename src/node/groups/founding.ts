@@ -133,6 +133,9 @@ export class Founding {
   #take(answer: Answer | null): boolean {
     if (this.state !== "pulling") return false;
     const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
+    // After a cancellation no leader calls any more, and all members that this node knows may be replaced.
+    const added = answer?.voters?.filter(({ id }) => !this.#sources.some((source) => source.id === id));
+    this.#sources = [...this.#sources, ...(added ?? [])];
     this.#strangers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#strangers + 1 : 0;
     // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.

@@ -2,8 +2,11 @@ import { expect, test } from "vitest";
 import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
-/** Seed 145 once found that a split in doubt was released with one born node, and left the new group without a majority. */
-const seeds = [2, 5, 68, 145];
+/**
+ * Seed 450 finds it if a split in doubt is released with one born node. Seeds 3553 and 3556 once found that the node of a cancelled
+ * split pulled for ever, because all members that it knew were replaced.
+ */
+const seeds = [2, 450, 3553, 3556];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const marks: string[] = [];
