@@ -151,7 +151,9 @@ export class Oracle {
     while (ledger.last < index) {
       const entry = entryAt(survivor, ledger.last + 1);
       harm(entry);
-      ledger.add(entry);
+      // The recovery commits the survivor's last entries, and one of them may be a step.
+      const logged = ledger.add(entry)?.name === GROUPS_LOG ? toLogEntry(entry) : null;
+      if (logged?.kind === "document") this.#stepped(ledger, logged.key);
     }
   }
 
