@@ -7,7 +7,7 @@ import {
   markOf,
   membersOf,
   partOf,
-  votersOf,
+  votersIn,
 } from "../raft/configuration.ts";
 import { newestFormat } from "../raft/format.ts";
 import type { Message } from "../raft/messages.ts";
@@ -210,9 +210,6 @@ export class Node {
     return this.#boot === null ? null : statusOf(this.#boot, this.#member, this.#host.now());
   }
 }
-
-const votersIn = (configuration: Configuration): Members["members"] =>
-  votersOf(configuration).map((id) => ({ id, region: configuration.regions[id] ?? "" }));
 
 /** Serves a request, and adds the node's splits to the answer. Any node refuses the slots of other groups at once, even in its sleep. */
 function serveIn(

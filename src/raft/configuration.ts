@@ -82,6 +82,10 @@ export function votersOf({ voters, outgoing }: Configuration): readonly NodeId[]
   return [...new Set([...voters, ...outgoing])];
 }
 
+/** The same nodes, each with its region. */
+export const votersIn = (configuration: Configuration): Origin["members"] =>
+  votersOf(configuration).map((id) => ({ id, region: configuration.regions[id] ?? "" }));
+
 /** Whether a node is a voter or a learner. */
 export const isMember = (configuration: Configuration, id: NodeId): boolean =>
   isVoter(configuration, id) || configuration.learners.includes(id);

@@ -138,7 +138,7 @@ export class PageReader {
     if (rung?.aborted === false) return empty;
     this.close();
     if (rung?.reason === "moved") {
-      // A split rings very many bells at once. The nodes of the new group have no room for so many calls that wait.
+      // A split wakes many readers at once. The new group has no room for so many waiting calls, so each reader opens a new bell.
       const { name } = this.#group;
       const there = await inNode(0);
       if (isNews(there)) return there;

@@ -8,7 +8,7 @@ import type { Host } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
 import { Load } from "../requests/load.ts";
 
-/** A node that nobody calls looks at its plan once in this many election timeouts. So it learns if the plan is cancelled. */
+/** A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is cancelled. */
 const lookEveryTimeouts = 10;
 /** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
 const retryPause = 1 / 10;

@@ -54,7 +54,7 @@ export class Splits {
     if (mayBeLost || append.some(isStep) || snapshot?.rows.some(isStep)) this.#all = null;
   }
 
-  /** The slots of the group after the entry at `index`. Those of a split in doubt belong to nobody. */
+  /** The slots of the group after the entry at `index`. The slots of a split in doubt are left out. */
   slotsAt(index: Index): Slots {
     let slots = this.#first;
     for (const split of this.all) {

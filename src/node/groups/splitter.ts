@@ -5,7 +5,7 @@ import { clusterNameOf, groupNameAt, groupsMax, holds, maySplit, middleOf } from
 import { encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../log/splits.ts";
 import { createCommand } from "../../log/state.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
-import { bootstrapIdentity, type Identity, isJoint, votersOf } from "../../raft/configuration.ts";
+import { bootstrapIdentity, type Identity, isJoint, votersIn } from "../../raft/configuration.ts";
 import type { Leader } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { FoundAnswer, FoundRequest, SplitRefusal } from "../../transport/protocol.ts";
@@ -223,9 +223,7 @@ export class Splitter {
     // The nearest member is asked first. The leader has enough to do, so it gives only the last rows, which it has first.
     const rank = (member: NodeId): number =>
       member === leader && !isSplit ? 2 : Number(configuration.regions[member] !== own.region);
-    const members = votersOf(configuration)
-      .toSorted((a, b) => rank(a) - rank(b))
-      .map((member) => ({ id: member, region: configuration.regions[member] ?? "" }));
+    const members = votersIn(configuration).toSorted((a, b) => rank(a.id) - rank(b.id));
     const origin = { group, index: steps.planned, recoveryTerm: planTerm, members };
     const identity = { ...own, ...(groups !== undefined && { groups }), origin };
     const { recoveryTerm } = configuration;
