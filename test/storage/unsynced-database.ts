@@ -12,6 +12,8 @@ export class UnsyncedDatabase extends NodeDatabase {
   #savepoints = 0;
   /** How many rows were ever changed, as of the last write. */
   #changes = 0;
+  /** The rows of each read since the last write, by its text and its bindings. A simulated node repeats most of its reads. */
+  readonly #reads = new Map<string, Map<string, Rows>>();
 
   /** The number of the last unit. Numbers of lost units are not reused. */
   get written(): number {
@@ -31,12 +33,18 @@ export class UnsyncedDatabase extends NodeDatabase {
     this.markDurable(keep);
     const lost = this.#written - this.#durable;
     if (lost > 0) super.exec(`ROLLBACK TO unit_${this.#savepoints - lost}`, []);
+    this.#reads.clear();
     this.markDurable(this.#written);
   }
 
   protected override exec(query: string, bindings: Parameters<NodeDatabase["exec"]>[1]): Rows {
-    if (this.isOpen || isRead(query)) return super.exec(query, bindings);
-    return this.#asUnit(() => super.exec(query, bindings));
+    if (this.isOpen) return super.exec(query, bindings);
+    if (!this.#reads.has(query) && !isRead(query)) return this.#asUnit(() => super.exec(query, bindings));
+    const known = this.#reads.get(query) ?? new Map<string, Rows>();
+    const key = JSON.stringify(bindings);
+    const rows = known.get(key) ?? super.exec(query, bindings);
+    this.#reads.set(query, known.set(key, rows));
+    return rows;
   }
 
   override transactionSync<T>(body: () => T): T {
@@ -53,6 +61,7 @@ export class UnsyncedDatabase extends NodeDatabase {
       isDone = true;
       return result;
     } finally {
+      this.#reads.clear();
       const before = this.#changes;
       this.#changes = Number(super.exec("SELECT total_changes() AS rows", []).one().rows);
       if (isDone && this.#changes > before) {
