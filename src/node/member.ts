@@ -93,11 +93,11 @@ export class Member {
   #syncs = 0;
   /** Whether a timer waits for the next removal of dead rows. */
   #isRemoving = false;
-  readonly #removalPauseMs: number;
+  /** Whether only the node's own work kept its cluster awake in the last cycle. */
+  #isKeptAwake = false;
 
   constructor(host: Host, options: NodeOptions, boot: Boot) {
     this.#host = host;
-    this.#removalPauseMs = options.heartbeatMs * removalPause;
     const storage = new WriteBehind(host.storage);
     this.#storage = storage;
     this.#load = new Load(options);
@@ -337,7 +337,11 @@ export class Member {
     const { reviewAt } = this.#notifier;
     if (reviewAt !== null) this.#host.wakeAt(reviewAt);
     if (this.#briefWake.review()) return;
-    for (const at of [this.raft.wakeAt(), this.#sweeper.reviewAt])
+    const { role, options } = this.raft.state;
+    // A leader without peers is due when it may sleep. While its work keeps it awake, that time stays in the past.
+    const isOverdue = this.#isKeptAwake && role.name === "leader" && role.peers.size === 0;
+    const dueAt = isOverdue ? this.now() + options.heartbeatMs : this.raft.wakeAt();
+    for (const at of [dueAt, this.#sweeper.reviewAt])
       if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
   }
 
@@ -396,7 +400,8 @@ export class Member {
     this.#notifier.review();
     // If this node dies while it notifies the deliverer, the other nodes must be awake to do that instead.
     const isBusy = this.#notifier.isTelling || this.#isAtWork();
-    this.raft.replicate(this.now(), maySleep && !isBusy && this.#compaction.isDone);
+    this.#isKeptAwake = maySleep && (isBusy || !this.#compaction.isDone);
+    this.raft.replicate(this.now(), maySleep && !this.#isKeptAwake);
     this.#take(null);
     this.#compact(sleepMark !== null && sleepMark === this.raft.state.sleepMark);
   }
@@ -424,7 +429,7 @@ export class Member {
   #removeMoreSoon(): void {
     if (this.#isRemoving) return;
     this.#isRemoving = true;
-    this.#host.after(this.#removalPauseMs, () => {
+    this.#host.after(this.raft.state.options.heartbeatMs * removalPause, () => {
       this.#isRemoving = false;
       this.#enter(() => {});
     });

@@ -97,6 +97,15 @@ const batches = (name: string, count: number): Command[] =>
 /** A log of 40 records, most of them archived. */
 const filled = (): Archived => new Archived([createCommand("a"), ...batches("a", 20)]).rest();
 
+it("a leader without peers sets no alarm in the past while it waits for the bucket", () => {
+  const options = { ...plainOptions, sleepAfterMs: 100, archive };
+  const leader = new Leader([1], new MemoryBucket(), options);
+  for (const command of [createCommand("a"), ...batches("a", 20)]) leader.run({ kind: "command", command });
+  for (const ms of [options.heartbeatMs, 1_000]) leader.ring(ms);
+  expect(leader.node.status()?.asleep).toBe(false);
+  expect(leader.host.alarmAt).toBeGreaterThan(leader.host.now());
+});
+
 describe("old records", () => {
   it("go into volumes of about the size that is set, also if their entries are far larger than they are", () => {
     const producer = (seq: number) => ({ id: "p".repeat(255), epoch: 0, seq });

@@ -1,9 +1,12 @@
+import { require } from "../checks/finding.ts";
 import type { Timer } from "./scheduler.ts";
 import type { WallClock } from "./wall-clock.ts";
 import type { Surroundings } from "./world.ts";
 
 /** Alarms that are due at once still take a moment, as they do on the platform. */
 const alarmMsMin = 0.1;
+/** Each alarm is billed. A node that sets this many in a row for a time that has passed is in a busy loop. */
+const overdueMax = 50;
 
 /** The one alarm of an object, as the platform keeps it. It outlives a crash. It may ring late, twice, or never. */
 export class Alarm {
@@ -13,6 +16,7 @@ export class Alarm {
   #set: { readonly timer: Timer; readonly at: number } | null = null;
   /** While the object is down, nothing rings before this. */
   #notBefore = 0;
+  #overdue = 0;
 
   constructor(world: Surroundings, clock: WallClock, ring: () => void) {
     this.#world = world;
@@ -27,7 +31,10 @@ export class Alarm {
 
   /** Sets it anew: it rings when the wall clock shows `at`. */
   set(at: number): void {
-    this.#arm(Math.max(alarmMsMin, this.#clock.until(at) + this.#error()), at);
+    const ms = this.#clock.until(at);
+    this.#overdue = ms > alarmMsMin ? 0 : this.#overdue + 1;
+    require(this.#overdue < overdueMax, "no busy loop", () => "a node sets one alarm after the other");
+    this.#arm(Math.max(alarmMsMin, ms + this.#error()), at);
   }
 
   /** An alarm that was being handled may be tried again. An alarm that has not rung yet survives. */
