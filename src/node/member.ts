@@ -222,7 +222,7 @@ export class Member {
     mayHandOn: boolean,
     give: (answer: Answer) => void,
   ): () => void {
-    const request = withConsistency(asked, this.raft.state.commitIndex);
+    const request = withConsistency(asked, this.raft.state);
     const measured = this.counters.arrived(request, give);
     // A removed node can't serve reads. It can only continue alone.
     const isOut = this.replica.isOut && request.kind !== "recover";

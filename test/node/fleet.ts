@@ -71,12 +71,14 @@ class Host extends FakeHost {
   }
 }
 
-/** Whole nodes of any number of groups, with disks and links that take no time. `main` has three, and node 1 leads it. */
+/** Whole nodes of any number of groups, with disks that take no time. `main` has three, and node 1 leads it. */
 export class Fleet {
   readonly options: NodeOptions;
   readonly archive: MemoryBucket | null;
   /** Whether a call or an answer gets from one node to another. */
   passes: (from: string, to: string) => boolean = () => true;
+  /** How long a call or an answer takes between nodes with different numbers, which are in different regions. */
+  latencyMs = 0;
   readonly #hosts = new Map<string, Host>();
   readonly #calls: (() => void)[] = [];
   #elapsedMs = 0;
@@ -102,7 +104,9 @@ export class Fleet {
   }
 
   carry(from: string, to: string, arrive: (node: Node) => void): void {
-    this.#calls.push(() => this.passes(from, to) && arrive(this.node(to)));
+    const go = () => this.#calls.push(() => this.passes(from, to) && arrive(this.node(to)));
+    if (this.latencyMs === 0 || from.at(-1) === to.at(-1)) go();
+    else this.host(from).after(this.latencyMs, go);
   }
 
   /** The node loses its memory. */

@@ -41,6 +41,29 @@ describe("a split", () => {
     expect(fleet.ask("main~8/3", listed)).toMatchObject({ result: { names: [high] } });
   });
 
+  test("lets an append to a moved log wait about two round trips, where others wait for one", () => {
+    const roomy = { appendBytesMax: 1e6, uncommittedBytesMax: 1e6, inflightMax: 64, requestsMax: 100 };
+    const fleet = filled({ ...options, ...roomy, electionTimeoutMs: 2_000, heartbeatMs: 500 });
+    const waitsMs = new Map([low, high].map((name) => [name, [] as number[]]));
+    const now = () => fleet.host("main/1").now();
+    const append = (name: string, node = "main/1", sentAt = now()): unknown =>
+      fleet.node(node).request(doing(appendTo(name)), 5_000, true, (answer) => {
+        if (answer.kind === "outcome") waitsMs.get(name)?.push(now() - sentAt);
+        else if (node === "main/1") append(name, "main~8/1", sentAt);
+      });
+    fleet.latencyMs = 50;
+    fleet.ask("main/1", { kind: "split" });
+    let count = 0;
+    for (; stepOf(fleet) !== undefined; count += 1) {
+      for (const name of [low, high]) append(name);
+      fleet.pass(20);
+    }
+    fleet.until(() => [...waitsMs.values()].every(({ length }) => length === count));
+    const [stayed, moved] = [...waitsMs.values()].map((all) => Math.max(...all) / (2 * fleet.latencyMs));
+    expect(stayed).toBe(1);
+    expect(moved).toBeLessThan(2.5);
+  });
+
   test("leaves no record of the other half in either group, and then all nodes sleep", () => {
     const fleet = filled();
     split(fleet);

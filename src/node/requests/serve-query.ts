@@ -1,3 +1,4 @@
+import type { Raft } from "../../raft/raft.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { isEnd } from "../../transport/answers.ts";
 import { costMs, resultCostMs } from "../../transport/pace.ts";
@@ -18,10 +19,12 @@ type Asked = Carried & QueryRequest;
 
 /**
  * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees all that its client
- * can have seen, and never waits for an index that may not come.
+ * can have seen, and never waits for an index that may not come. A pull waits if this node holds that entry, because the news of
+ * its commit is on its way.
  */
-export function withConsistency(request: MemberRequest, commitIndex: Index): MemberRequest {
-  const isAhead = request.kind === "query" && request.minIndex > commitIndex;
+export function withConsistency(request: MemberRequest, state: Raft["state"]): MemberRequest {
+  if (request.kind !== "query") return request;
+  const isAhead = request.minIndex > (request.query.kind === "pull" ? state.lastIndex : state.commitIndex);
   return isAhead ? { ...request, consistency: "linearizable" } : request;
 }
 
@@ -31,7 +34,7 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
   if (request.consistency === "local") {
     // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always a committed
     // entry after the snapshot, because compaction leaves the last entries.
-    answerFrom(toIndex(parts.raft.state.snapshot.index + 1));
+    answerFrom(toIndex(Math.max(parts.raft.state.snapshot.index + 1, request.minIndex)));
   } else if (parts.raft.state.role.name === "leader") {
     confirm(parts, toIndex(0), context.ticket, answerFrom);
   } else {
