@@ -199,7 +199,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, cluster: main, group: 8, into: a, step: in-doubt }
             exp_annotations:
-              summary: A forced recovery has interrupted the split of group 8 of main, so bring back the nodes of group a.
+              summary: The split of group 8 of main is in doubt, so bring back the nodes of group a, or give them up.
               runbook: docs/guides/incidents.md#a-split-is-in-doubt
       - { eval_time: 10m, alertname: TimberlineCannotSplit }
       - eval_time: 20m

@@ -91,7 +91,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A forced recovery has interrupted the split of group {{ $labels.group }} of {{ $labels.cluster }}, so bring back the nodes of group {{ $labels.into }}.
+          summary: The split of group {{ $labels.group }} of {{ $labels.cluster }} is in doubt, so bring back the nodes of group {{ $labels.into }}, or give them up.
           runbook: docs/guides/incidents.md#a-split-is-in-doubt
 
       - alert: TimberlineCannotSplit

@@ -59,7 +59,8 @@ export interface GroupSplit {
   readonly into: string;
   /**
    * `copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the group
-   * deletes its copies of the other group's logs. `in-doubt`: a forced recovery has interrupted the split.
+   * deletes its copies of the other group's logs. `in-doubt`: a forced recovery has interrupted the split, or all new nodes have lost their
+   * storage.
    */
   readonly step: "copying" | "founding" | "clearing" | "in-doubt";
   /** The time since the split's last step, ms. */

@@ -106,14 +106,15 @@ export class Member {
     const { id, region, configuration, configurationIndex } = boot.identity;
     const ranked = { ...options, ...rankIn(options.leaderRegions, region) };
     const random = (): number => host.random();
-    this.#log = new RecentEntries(storage, (read) => this.#scrubber.intact(read));
+    const intact: Scrubber["intact"] = (read) => this.#scrubber.intact(read);
+    this.#log = new RecentEntries(storage, intact);
     const base = { configuration, index: configurationIndex };
     const stored = { hardState, sleepMark, lastIndex, lastTerm, snapshot };
     const { trace } = host;
     const init = { id, options: ranked, base, log: this.#log, random, trace, ...stored };
     this.raft = new Raft(init, this.#clock.now());
     const { raft } = this;
-    this.splits = new Splits(boot.identity, raft, storage);
+    this.splits = new Splits(boot.identity, raft, storage, intact);
     const node: NodeParts = {
       host,
       raft,
@@ -303,6 +304,7 @@ export class Member {
   /** Does the chores: at each alarm, and at a leader once more before its cluster sleeps. */
   #doChores(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
+    if (this.splits.isDamaged) return;
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
     for (const worker of this.#archiving) worker.review();
     if (this.growth.review() && typeof this.splitter.plan() === "string") this.growth.refused();

@@ -275,13 +275,13 @@ export type SplitRefusal =
   | "members-silent"
   /** There is no split at that slot that can still be cancelled. */
   | "no-such-split"
-  /** The split is in doubt after a forced recovery, and the request does not accept a loss. */
+  /** The split is in doubt, and the request does not accept a loss. */
   | "in-doubt";
 
 /** How far a node of a new group is. */
 export interface FoundAnswer {
   readonly kind: "found";
-  /** `given-up`: it will never be born from this plan. `absent`: it has lost its storage. */
+  /** `given-up`: it will never be born from this plan. `absent`: nor will this one, which has lost its storage or never had rows. */
   readonly state: "pulling" | "born" | "given-up" | "absent";
   /** While it pulls: it has the rows up to this index. */
   readonly upTo: number;

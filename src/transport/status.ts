@@ -47,7 +47,7 @@ export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
   /**
    * `copying`: the new group's nodes copy rows, and the old group serves all logs. `founding`: the logs have moved, and not all new
    * nodes have started. `clearing`: the group deletes its copies of the other group's logs. `in-doubt`: a forced recovery has
-   * interrupted the split.
+   * interrupted the split, or all new nodes have lost their storage.
    */
   readonly step: "copying" | "founding" | "clearing" | "in-doubt";
   /** When the last step was written, ms since the epoch. */

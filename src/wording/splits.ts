@@ -19,7 +19,7 @@ function progressText(id: string, split: GroupSplit): string {
     copying: `step 1 of 3: the nodes of the new group ${into} copy its logs`,
     founding: `step 2 of 3: the logs have moved, and the nodes of group ${into} start`,
     clearing: "step 3 of 3: it deletes its copies of the other group's logs",
-    "in-doubt": `but a forced recovery has interrupted that: it asks the nodes of group ${into} whether they serve`,
+    "in-doubt": `but that is in doubt: it asks the nodes of group ${into} whether they serve`,
   }[step];
   return `Group ${id} ${id === into ? "has split off" : "splits"}, ${doing}.${waitsText(split)}`;
 }
@@ -32,7 +32,7 @@ function waitsText({ into, waitsFor }: GroupSplit): string {
 
 /** What a split in doubt means, and what to do. */
 export const doubtText = (split: GroupSplit): string =>
-  `A forced recovery has interrupted the split into group ${split.into}, so the logs that were to move may not be served. That ends by itself once the new group's nodes answer.${waitsText(split)} Only if they are lost for good, see \`timberline groups cancel --help\`.`;
+  `The split into group ${split.into} is in doubt, after a forced recovery or a loss of storage. The logs that were to move may not be served until the new group's nodes answer.${waitsText(split)} Only if they are lost for good, or have lost their storage, see \`timberline groups cancel --help\`.`;
 
 /** What to do about a split whose step takes too long; null: it does not. */
 export function stuckText(split: GroupSplit): string | null {

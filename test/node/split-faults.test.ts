@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
@@ -7,6 +7,7 @@ import type { Fleet } from "./fleet.ts";
 import {
   batch,
   cuts,
+  described,
   doing,
   filled,
   high,
@@ -15,6 +16,7 @@ import {
   low,
   newNodes,
   options,
+  split,
   splitWithout,
   stepOf,
 } from "./splitting.ts";
@@ -31,7 +33,7 @@ describe("a new node", () => {
     splitWithout(fleet, ["main~8/3"]);
     expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     fleet.wipe("main~8/2");
-    expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "given-up" });
+    expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "absent" });
     fleet.pass(1_000);
     expect(isBorn(fleet, "main~8/2")).toBe(false);
   });
@@ -47,6 +49,67 @@ describe("a new node", () => {
     fleet.passes = () => true;
     fleet.until(() => answers.every(({ length }) => length > 0));
     expect(answers[3]).toMatchObject([{ outcome: { kind: "appended" } }]);
+  });
+});
+
+test("an operator can take the upper half back once all new nodes have lost their storage, and no sooner", () => {
+  const fleet = filled();
+  const cancel = (acceptsLoss: boolean) =>
+    fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss } });
+  splitWithout(fleet, ["main~8/3"]);
+  fleet.ask("main~8/1", batch(high, 3));
+  for (const node of newNodes) fleet.wipe(node);
+  fleet.pass(1_000);
+  expect(cancel(true)).toMatchObject({ reason: "no-such-split" });
+  fleet.passes = () => true;
+  fleet.until(() => stepOf(fleet) === "in-doubt");
+  expect(cancel(false)).toMatchObject({ reason: "in-doubt" });
+  expect(cancel(true)).toMatchObject({ kind: "split", cuts: [{ isCancelled: true }] });
+  expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { kind: "appended", start: 3 } });
+});
+
+describe("a node with a damaged row of a step", () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  function damage(fleet: Fleet, node: string, step: string): void {
+    vi.spyOn(console, "error").mockImplementation(() => {});
+    const { database } = fleet.host(node);
+    database.sql.exec(
+      "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE ?",
+      `g:%:${step}`,
+    );
+    database.markDurable(database.written);
+    fleet.restart(node);
+  }
+
+  test("serves no log and can't go on alone, but counts for the majority, and is repaired by a peer", () => {
+    const fleet = filled();
+    split(fleet);
+    fleet.pass(1_000);
+    damage(fleet, "main/2", "split");
+    const { forward } = fleet.host("main/2");
+    fleet.host("main/2").forward = (...[to, request, ms, answer]) =>
+      request.kind === "query" ? answer(null) : forward.call(fleet.host("main/2"), to, request, ms, answer);
+    fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
+    expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+    for (const request of [described(low), described(high), { kind: "recover", lost: [1, 3] } as const])
+      expect(fleet.ask("main/2", request)).toMatchObject({ reason: "unreadable" });
+    fleet.host("main/2").forward = forward;
+    fleet.pass(10_000);
+    fleet.ask("main/1", batch(low, 4));
+    fleet.until(() => fleet.node("main/2").measures?.repairedRows === 1);
+    expect(fleet.ask("main/2", described(high))).toMatchObject({ reason: "moved", cuts });
+  });
+
+  test("takes no record of a moved log as the leader, and serves again once it is repaired", () => {
+    const fleet = filled();
+    split(fleet);
+    fleet.pass(1_000);
+    damage(fleet, "main/1", "planned");
+    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "unreadable" });
+    fleet.until(() => fleet.node("main/1").measures?.repairedRows === 1);
+    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+    expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
   });
 });
 
@@ -95,6 +158,18 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     recover(fleet, []);
     fleet.until(() => stepOf(fleet, "main/3") === undefined);
     expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+  });
+
+  test("the upper half stays closed if one node is silent, and another may have lost what both had committed", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3", "main~8/3"]);
+    expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    fleet.wipe("main~8/2");
+    recover(fleet, ["main~8/1"]);
+    fleet.pass(3_000);
+    fleet.restart("main~8/2");
+    fleet.pass(3_000);
+    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
   });
 
   test("the upper half is not the group's at the indexes of the doubt, by which the archive may be swept later", () => {

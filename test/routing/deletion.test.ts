@@ -277,7 +277,7 @@ describe("a cluster that splits", () => {
     const plan = { index: toIndex(3), recoveryTerm: 0, members };
     const identity = { ...bootstrapIdentity("gone~8", 1, ["weur"]), origin: { group: "gone", ...plan } };
     const answer = fleet.ask("gone~8/1", { kind: "found", identity, isSplit: false, ...plan });
-    expect(answer).toMatchObject({ state: "given-up" });
+    expect(answer).toMatchObject({ state: "absent" });
     fleet.until(() => fleet.host("gone~8/1").alarmAt === null);
   });
 });

@@ -182,11 +182,7 @@ describe("the health of a group that splits, or needs to", () => {
       /founding for 2 min.* `timberline members replace 3 --group 8`\.$/,
       splitting("founding", 120_000),
     ],
-    [
-      "down",
-      /forced recovery has interrupted the split into group 8.*cancel --help/,
-      splitting("in-doubt", 0),
-    ],
+    ["down", /split into group 8 is in doubt.*cancel --help/, splitting("in-doubt", 0)],
     [
       "warning",
       /would not help: one busy log/,

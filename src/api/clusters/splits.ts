@@ -48,7 +48,7 @@ async function finishClearing(at: Visit): Promise<void> {
 /** `DELETE …/clusters/{cluster}/groups/{group}/splits/{into}`. */
 export const cancelSplit = route({
   summary: "Cancel a split",
-  description: "Only while the new group copies, or while the split is in doubt after a forced recovery.",
+  description: "Only while the new group copies, or while the split is in doubt.",
   allows: "admin",
   problems: ["group-not-found", "split-refused"],
   params: z.object({ group: groupId.openapi({ example: "0" }), into: groupId.openapi({ example: "8" }) }),
@@ -95,7 +95,7 @@ export const growthOutput = z.object({
       step: z
         .enum(["copying", "founding", "clearing", "in-doubt"])
         .describe(
-          "`copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the group deletes its copies of the other group's logs. `in-doubt`: a forced recovery has interrupted the split.",
+          "`copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the group deletes its copies of the other group's logs. `in-doubt`: a forced recovery has interrupted the split, or all new nodes have lost their storage.",
         ),
       step_ms: z.int().describe("The time since the split's last step."),
       waits_for: z

@@ -12,8 +12,9 @@ import { pollMs, statusOf } from "./members.ts";
 import { groupsText, withSplits } from "./status.ts";
 
 const lossExplanation = `After a forced recovery a split can be in doubt: the new group may have served already. That ends by
-itself once its nodes answer. If you cancel such a split, all records that the new group has
-acknowledged are lost. Do that only if its nodes are lost for good. See "A split is in doubt" in
+itself once its nodes answer. A split is also in doubt if all new nodes have lost their storage.
+If you cancel such a split, all records that the new group has acknowledged are lost. Do that only
+if its nodes or their storage are lost for good. See "A split is in doubt" in
 docs/guides/incidents.md.`;
 
 const ls = command({

@@ -121,8 +121,9 @@ export class Scrubber {
     const { host, enter } = this.#parts;
     host.forward(member, rowAt(index), copyTimeoutMs, (answer) =>
       enter(() => {
-        const rows =
-          answer?.kind === "result" && answer.result.kind === "rows" ? answer.result.entries : null;
+        // A reader can meet a row that is not committed yet. The other member then gives no copy, but has not removed it.
+        const result = answer?.kind === "result" && answer.index >= index ? answer.result : null;
+        const rows = result?.kind === "rows" ? result.entries : null;
         const copy = rows?.find((row) => row.index === index) ?? null;
         if (rows === null || !rows.every(isIntact) || !this.#settle(index, copy)) this.#askFor(index, others);
       }),
@@ -134,6 +135,7 @@ export class Scrubber {
     const isRepaired = copy !== null && this.#parts.storage.repair(copy);
     const isNeedless = copy === null || hasLostRecords(copy);
     if (!isRepaired && !isNeedless) return false;
+    if (isRepaired) this.#parts.splits.repaired();
     if (!this.#damaged.delete(index)) return true;
     if (isRepaired) this.repaired += 1;
     else this.#needless.add(index);
@@ -146,7 +148,7 @@ function describePlace({ name, end }: RowPlace): string {
   return end === null ? ` It is of the log ${name}.` : ` It has records of the log ${name}, before ${end}.`;
 }
 
-/** The request for one row. The asked member answers once it knows that the row is committed. */
+/** The request for one row. A member that does not know it as committed asks its leader first. */
 function rowAt(index: Index): QueryRequest {
   const query = { kind: "rows", after: toIndex(index - 1), bytesMax: 1, countMax: 1 } as const;
   return { kind: "query", query, consistency: "local", minIndex: index };

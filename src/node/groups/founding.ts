@@ -1,9 +1,9 @@
 import { firstSlotsOf } from "../../log/slot.ts";
 import type { Identity, Origin } from "../../raft/configuration.ts";
 import { createEntry, isIntact } from "../../raft/messages.ts";
-import { type Entry, type Index, type NodeId, toIndex } from "../../raft/types.ts";
+import { type Entry, type HardState, type Index, type NodeId, toIndex } from "../../raft/types.ts";
 import type { Boot, Write } from "../../storage/contract.ts";
-import type { Answer, FoundRequest, Pulled, Request } from "../../transport/protocol.ts";
+import type { Answer, FoundAnswer, FoundRequest, Pulled, Request } from "../../transport/protocol.ts";
 import type { Host } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
 import { Load } from "../requests/load.ts";
@@ -43,8 +43,8 @@ export class Founding {
   #isPulling = false;
   /** The node has all rows that it needs up to this index. */
   upTo: Index;
-  /** `given-up` is a durable promise never to be born. */
-  state: "pulling" | "born" | "given-up";
+  /** `given-up` is a durable promise never to be born. `absent` is the same promise, of a node that never had rows. */
+  state: FoundAnswer["state"];
 
   /** `onBirth` is called once the node's storage is that of a started node. */
   constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onBirth: () => void) {
@@ -56,7 +56,7 @@ export class Founding {
     this.#load = new Load(options);
     this.#sources = origin.members;
     this.upTo = boot.snapshot.index;
-    this.state = boot.hardState.isRemoved ? "given-up" : "pulling";
+    this.state = stateOf(boot.hardState);
   }
 
   /** Serves a call of the old group's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
@@ -178,8 +178,8 @@ export class Founding {
 
   #giveUp(): void {
     if (this.state !== "pulling") return;
-    this.state = "given-up";
-    const hardState = { currentTerm: 0, votedFor: null, isRemoved: true } as const;
+    const hardState = { currentTerm: Math.min(1, this.upTo), votedFor: null, isRemoved: true } as const;
+    this.state = stateOf(hardState);
     this.#host.storage.write({ ...snapshotTo(this.upTo, []), hardState });
     this.#endWaits();
     this.#removeRows();
@@ -196,6 +196,12 @@ export class Founding {
   #endWaits(): void {
     for (const { index, end } of [...this.#waits]) if (this.state !== "pulling" || index <= this.upTo) end();
   }
+}
+
+/** The state of an unborn node. One that gives up removes its rows, so its term notes whether it had any. */
+function stateOf({ isRemoved, currentTerm }: HardState): Founding["state"] {
+  if (!isRemoved) return "pulling";
+  return currentTerm > 0 ? "given-up" : "absent";
 }
 
 /** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the birth. */

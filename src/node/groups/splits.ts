@@ -11,6 +11,9 @@ import type { Storage } from "../../storage/contract.ts";
 import { toLogEntry } from "../../storage/row.ts";
 import type { Pulled, PullQuery, Request } from "../../transport/protocol.ts";
 
+/** As `Scrubber.intact`. */
+type Intact = <T>(read: () => T) => T | null;
+
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
 
@@ -20,43 +23,59 @@ const inherited = [GROUPS_LOG, TENANTS_LOG, ALIASES_LOG];
 /**
  * The splits in a node's log, and so the slots of its group at each index (decision 25). A group that was split off also has the
  * earlier splits of its ancestors. They are kept in memory, because every request needs them.
+ *
+ * While the row of a step is damaged, the node knows no split and claims no slot. It still takes part in consensus.
  */
 export class Splits {
   readonly #raft: Raft;
   readonly #storage: Storage;
   /** The slots that the group would have without any split. */
   readonly #first: Slots;
-  /** Null: they must be read again. */
-  #all: readonly Split[] | null = null;
+  readonly #intact: Intact;
+  /** Undefined: they must be read again. Null: a row is damaged. */
+  #known: readonly Split[] | null | undefined;
 
-  /** Throws `StorageError` if the row of a step is damaged. */
-  constructor(identity: Identity, raft: Raft, storage: Storage) {
+  constructor(identity: Identity, raft: Raft, storage: Storage, intact: Intact) {
     this.#raft = raft;
     this.#storage = storage;
     this.#first = firstSlotsOf(identity);
-    this.#all = this.all;
+    this.#intact = intact;
   }
 
   /** All splits, with their uncommitted steps too. */
   get all(): readonly Split[] {
-    if (this.#all !== null) return this.#all;
+    if (this.#known === undefined) this.#known = this.#intact(() => this.#read());
+    return this.#known ?? [];
+  }
+
+  /** Whether the row of a step is damaged, so that the node does not know its slots. */
+  get isDamaged(): boolean {
+    return this.all.length === 0 && this.#known === null;
+  }
+
+  #read(): readonly Split[] {
     const upTo = this.#raft.state.lastIndex;
     const log = this.#storage.view(upTo).life(GROUPS_LOG)?.id;
     const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
-    this.#all = log === undefined ? [] : splitsIn(this.#storage.documents({ ...range, log }));
-    return this.#all;
+    return log === undefined ? [] : splitsIn(this.#storage.documents({ ...range, log }));
+  }
+
+  /** Called when a damaged row was repaired. */
+  repaired(): void {
+    if (this.#known === null) this.#known = undefined;
   }
 
   /** Called with each write. */
   written({ truncateFrom, snapshot, append }: Persist): void {
     const isStep = ({ kind, data }: Entry): boolean => kind === "command" && mayBeStep(data);
-    const mayBeLost = truncateFrom !== null && this.#all?.length !== 0;
-    if (mayBeLost || append.some(isStep) || snapshot?.rows.some(isStep)) this.#all = null;
+    const mayBeLost = truncateFrom !== null && this.#known?.length !== 0;
+    if (mayBeLost || append.some(isStep) || snapshot?.rows.some(isStep)) this.#known = undefined;
   }
 
   /** The slots of the group after the entry at `index`. The slots of a split in doubt are left out. */
   slotsAt(index: Index): Slots {
     let slots = this.#first;
+    if (this.isDamaged) return { ...slots, until: slots.from };
     for (const split of this.all) {
       const isGone =
         (split.steps.split <= index || this.isInDoubt(split, index)) && split.steps.cancelled > index;
@@ -65,9 +84,9 @@ export class Splits {
     return slots;
   }
 
-  /** Whether the group's slots differ between two indexes. */
+  /** Whether the group's slots may differ between two indexes. */
   changeIn(after: Index, upTo: Index): boolean {
-    return this.slotsAt(after).until !== this.slotsAt(upTo).until;
+    return this.isDamaged || this.slotsAt(after).until !== this.slotsAt(upTo).until;
   }
 
   /** What Workers learn of the splits. Only committed steps count. */
@@ -113,7 +132,8 @@ export class Splits {
    * Why the group can't serve a request as of `index`, by the slots that the request names. Null: it can. While a split is in
    * doubt, no group is known for its slots. Then the request fails as in a group without a leader.
    */
-  refusal(request: Request, index: Index): "moved" | "not-leader" | null {
+  refusal(request: Request, index: Index): "moved" | "not-leader" | "unreadable" | null {
+    if (this.isDamaged) return "unreadable";
     const slots = this.slotsAt(index);
     if (isWhole(slots)) return null;
     const unsure = this.all.find(

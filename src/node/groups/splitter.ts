@@ -56,9 +56,10 @@ export class Splitter {
     this.#options = options;
   }
 
-  /** Whether a split is under way, so that the group must stay awake. */
+  /** Whether a split is under way, or may be, so that the group must stay awake. */
   get isBusy(): boolean {
-    return (this.#open ?? this.#parts.splits.uncleared) !== null;
+    const { splits } = this.#parts;
+    return splits.isDamaged || (this.#open ?? splits.uncleared) !== null;
   }
 
   /** The split that is under way, as this node knows it. Only a leader knows which nodes the split waits for. */
@@ -68,7 +69,7 @@ export class Splitter {
     if (split === null) return null;
     const { at, regions, steps, timestamp: since } = split;
     if (split !== this.#open) return { at, regions, since, step: "clearing", waitsFor: [] };
-    const step = splits.isInDoubt(split) ? "in-doubt" : steps.split === NEVER ? "copying" : "founding";
+    const step = this.#isInDoubt(split) ? "in-doubt" : steps.split === NEVER ? "copying" : "founding";
     const isDone = (one: Contact): boolean =>
       step === "copying" ? this.#isReady(one) : this.#isFounded(one);
     const contacts = this.#task === this.#taskOf(split) ? this.#contacts : [];
@@ -77,6 +78,20 @@ export class Splitter {
 
   get #open(): Split | null {
     return this.#parts.splits.openAt(this.#parts.raft.state.lastIndex);
+  }
+
+  /**
+   * Whether an operator may give the new group up: after a forced recovery, or if all of its nodes say that they have lost their
+   * storage. Such nodes are never born again (`Splits.pulled`), and the old group still has the rows.
+   */
+  #isInDoubt(split: Split): boolean {
+    const isAsked = split.steps.split !== NEVER && this.#task === this.#taskOf(split);
+    return this.#parts.splits.isInDoubt(split) || (isAsked && this.#count("absent") === split.regions.length);
+  }
+
+  /** How many nodes of the new group were in a state at their last answer. */
+  #count(state: FoundAnswer["state"]): number {
+    return this.#contacts.filter(({ answer }) => answer?.state === state).length;
   }
 
   /** Lets a leader that is awake plan a split. Returns the first slot of the new group, or why nothing was planned. */
@@ -109,8 +124,8 @@ export class Splitter {
     if (splits.all.some((split) => split.at === at && split.steps.cancelled !== NEVER)) return at;
     const split = this.#open;
     if (split?.at !== at) return "no-such-split";
-    if (splits.isInDoubt(split) && !acceptsLoss) return "in-doubt";
-    if (!splits.isInDoubt(split) && split.steps.split !== NEVER) return "no-such-split";
+    if (this.#isInDoubt(split) && !acceptsLoss) return "in-doubt";
+    if (!this.#isInDoubt(split) && split.steps.split !== NEVER) return "no-such-split";
     return this.#write(at, "cancelled") ? at : "not-leader";
   }
 
@@ -159,18 +174,19 @@ export class Splitter {
 
   #nextStep(split: Split, { peers }: Leader): Step | null {
     const contacts = this.#contacts;
-    const count = (state: FoundAnswer["state"]): number =>
-      contacts.filter(({ answer }) => answer?.state === state).length;
+    const [givenUp, absent, half] = [this.#count("given-up"), this.#count("absent"), contacts.length / 2];
     const isSplit = split.steps.split !== NEVER;
     if (this.#parts.splits.isInDoubt(split)) {
       if (contacts.some(({ answer }) => answer === undefined)) return null;
       // One born node is not enough: the others give up, and could leave the new group unable to serve. But if it has committed
       // anything, it may hold acknowledged records. Then the others only seem unborn, because they have lost their storage.
-      const canServe = contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2;
+      const canServe = contacts.filter((contact) => this.#isFounded(contact)).length > half;
       if (canServe || contacts.some(({ answer }) => answer?.hasCommitted))
         return isSplit ? "released" : "split";
-      // Without a majority the new group has never committed anything, and never will.
-      return count("given-up") >= contacts.length / 2 ? "cancelled" : null;
+      // Without a majority the new group has never committed anything, and never will. A node without rows does not count for that:
+      // it may have lost them, and have been a part of a majority before. If most have none, there was no step `split`.
+      const isUnfounded = !isSplit && (absent > half || givenUp + absent === contacts.length);
+      return givenUp >= half || isUnfounded ? "cancelled" : null;
     }
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
     // Whichever member survives a lost majority must know of the plan.
@@ -181,7 +197,7 @@ export class Splitter {
       ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
       : [this.#beganAt];
     const isStuck = this.#parts.now() - Math.min(...times) > this.#options.split.afterMs;
-    return isStuck || count("given-up") + count("born") > 0 ? "cancelled" : null;
+    return isStuck || givenUp + absent + this.#count("born") > 0 ? "cancelled" : null;
   }
 
   /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */

@@ -77,6 +77,7 @@ export class Replica {
    * fails only this query. If parts are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
+    if (this.#splits.isDamaged) return null;
     return this.#scrubber.intact(() =>
       query.kind === "pull"
         ? this.#splits.pulled(query, upTo)

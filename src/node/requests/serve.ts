@@ -57,7 +57,10 @@ function serve(parts: MemberParts, request: MemberRequest, context: RequestConte
     if (request.kind !== "recover") raft.tickForRequest(parts.now());
     raft.wake(parts.now());
   }
-  if (request.kind === "query") serveQuery(parts, request, context);
+  // A recovery would give up the good copies of a damaged step.
+  const needsSteps = request.kind === "split" || request.kind === "recover";
+  if (needsSteps && parts.splits.isDamaged) ticket.answer(failure(parts, "unreadable"));
+  else if (request.kind === "query") serveQuery(parts, request, context);
   else if (request.kind === "recover") serveRecovery(parts, request.lost, ticket);
   else if (raft.state.role.name !== "leader") handOn(parts, request, context, ticket);
   else lead(parts, request, context);

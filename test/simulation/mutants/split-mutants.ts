@@ -36,7 +36,7 @@ export const splitMutants: readonly SplitMutant[] = [
     name: "split: the rows are released once most new nodes are born",
     file: splitter,
     original: "contacts.every((contact) => this.#isFounded(contact))",
-    fault: 'count("born") > contacts.length / 2',
+    fault: 'this.#count("born") > half',
     seed: 2,
   },
   {
@@ -119,8 +119,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a node forgets that it has given up",
     file: founding,
-    original: "{ currentTerm: 0, votedFor: null, isRemoved: true }",
-    fault: "{ currentTerm: 0, votedFor: null }",
+    original: "this.#host.storage.write({ ...snapshotTo(this.upTo, []), hardState })",
+    fault: "this.#host.storage.write(snapshotTo(this.upTo, []))",
     seed: 8,
   },
   {
@@ -147,8 +147,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: one born node releases a split in doubt",
     file: splitter,
-    original: "contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2",
-    fault: 'count("born") > 0 && count("given-up") <= contacts.length / 2',
+    original: "contacts.filter((contact) => this.#isFounded(contact)).length > half",
+    fault: 'this.#count("born") > 0 && givenUp <= half',
     seed: 450,
   },
 ];
