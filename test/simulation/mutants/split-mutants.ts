@@ -151,4 +151,18 @@ export const splitMutants: readonly SplitMutant[] = [
     fault: 'this.#count("born") > 0 && givenUp <= half',
     seed: 450,
   },
+  {
+    name: "split: a node with a damaged step serves all slots",
+    file: splits,
+    original: "this.all.length === 0 && this.#known === null",
+    fault: "false",
+    seed: 3,
+  },
+  {
+    name: "split: a group can be given up while its nodes have their storage",
+    file: splitter,
+    original: 'this.#count("absent") === split.regions.length',
+    fault: "true",
+    seed: 2,
+  },
 ];

@@ -7,6 +7,7 @@ import type { Answer, PageQuery, Query, QueryResult, Request } from "../../../sr
 import { require } from "../checks/finding.ts";
 import { decodeBatch, recordsIn } from "../clients/payload.ts";
 import type { Ledger, Version } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
 
 export const listQuery = { kind: "names", prefix: "log", after: null, limit: 1_000 } as const;
 
@@ -18,14 +19,15 @@ export const pageQuery = (name: string, from: PageQuery["from"], waitMs = 0): Pa
   ...{ recordsMax: 10_000, bytesMax: 10_000_000, waitMs },
 });
 
-/** Checks that a node answers every question about every name as its group's ledger does. */
-export function probe(node: string, replica: Replica, index: Index, ledger: Ledger): void {
+/** Checks that a node answers every question about every name as its group's ledger does, unless it meets a damaged row. */
+export function probe({ name: node, disk }: Machine, replica: Replica, index: Index, ledger: Ledger): void {
   const about = (name: string): readonly Query[] =>
     hasSlot(ledger.slots(index), ledger.version(name, index)?.slot ?? -1)
       ? [pageQuery(name, { at: "earliest" }), documentsQuery(name)]
       : [{ kind: "describe", name }];
   for (const query of [listQuery, ...ledger.names.flatMap(about)]) {
     const result = replica.result(query, index);
+    if (result === null && disk.wasDamaged) continue;
     require(result !== null, "same answers", () => `${node} can't read ${JSON.stringify(query)} at ${index}`);
     if (!(result instanceof PartsMissing)) checkResult(node, query, result, index, ledger);
   }
@@ -60,7 +62,7 @@ export function checkAnswer(
 }
 
 function checkResult(node: string, query: Query, result: QueryResult, index: number, ledger: Ledger): void {
-  if (query.kind === "pull") return;
+  if (query.kind === "pull" || query.kind === "rows") return;
   const [given, due] = [gist(result), gistDue(query, result, index, ledger)];
   require(isDeepStrictEqual(given, due), "same answers", () =>
     `${node} answers ${JSON.stringify(query)} at ${index} with ${JSON.stringify(given)}, not ${JSON.stringify(due)}`);

@@ -1,10 +1,14 @@
 import type { Identity } from "../../../src/raft/configuration.ts";
-import { type Entry, toIndex } from "../../../src/raft/types.ts";
+import type { Entry } from "../../../src/raft/types.ts";
 import type { Boot, Write } from "../../../src/storage/contract.ts";
 import { migrate } from "../../../src/storage/schema.ts";
 import { SqliteStorage } from "../../../src/storage/sqlite.ts";
+import { intactEntry, readRaw } from "../../../src/storage/sqlite-entries.ts";
 import { insertNode } from "../../../src/storage/sqlite-node.ts";
 import { UnsyncedDatabase } from "../../storage/unsynced-database.ts";
+import { withWrongBit } from "../world/damage.ts";
+import { DiskFault, type Fault } from "../world/disk.ts";
+import type { Random } from "../world/random.ts";
 
 /** Empty databases of earlier runs. A run has a dozen nodes, and a new schema for each would take much of its time. */
 const spare: UnsyncedDatabase[] = [];
@@ -20,14 +24,15 @@ function newDatabase(): UnsyncedDatabase {
 class WatchedStorage extends SqliteStorage {
   /** The entries of its log by index, except those of snapshots. One step can commit an entry and remove its row. */
   readonly appended = new Map<number, Entry>();
+  readonly #drawFault: () => Fault;
 
-  constructor(database: UnsyncedDatabase) {
+  constructor(database: UnsyncedDatabase, drawFault: () => Fault) {
     super(database);
+    this.#drawFault = drawFault;
     const boot = this.load();
     if (boot === null || boot.lastIndex === boot.snapshot.index) return;
-    const all = Number.MAX_SAFE_INTEGER;
-    for (const entry of this.rows(toIndex(boot.snapshot.index + 1), boot.lastIndex, all, all))
-      this.appended.set(entry.index, entry);
+    for (const entry of Array.from(readRaw(this.sql, boot.snapshot.index + 1, boot.lastIndex), intactEntry))
+      if (entry !== null) this.appended.set(entry.index, entry);
   }
 
   override load(): Boot | null {
@@ -39,19 +44,30 @@ class WatchedStorage extends SqliteStorage {
   }
 
   override write(write: Write): void {
+    const fault = this.#drawFault();
+    if (fault === "before") throw new DiskFault("before the write");
     super.write(write);
     const { truncateFrom, append } = write;
     if (truncateFrom !== null)
       for (const index of this.appended.keys()) if (index >= truncateFrom) this.appended.delete(index);
     for (const entry of append) this.appended.set(entry.index, entry);
+    if (fault === "after") throw new DiskFault("after the write");
   }
 }
 
 /** A node's storage. What is written is visible at once, and on disk when the output gate says so. */
 export class Disk {
   readonly #database = spare.pop() ?? newDatabase();
-  storage = new WatchedStorage(this.#database);
+  readonly #drawFault: () => Fault;
+  storage: WatchedStorage;
   durableUnit = this.#database.written;
+  /** Whether a row was ever damaged here. */
+  wasDamaged = false;
+
+  constructor(drawFault: () => Fault) {
+    this.#drawFault = drawFault;
+    this.storage = new WatchedStorage(this.#database, drawFault);
+  }
 
   get unit(): number {
     return this.#database.written;
@@ -65,7 +81,7 @@ export class Disk {
   /** Only the next `kept` units reach the disk. */
   crash(kept: number): void {
     this.#database.crash(this.durableUnit + kept);
-    this.storage = new WatchedStorage(this.#database);
+    this.storage = new WatchedStorage(this.#database, this.#drawFault);
     this.durableUnit = this.unit;
   }
 
@@ -75,12 +91,30 @@ export class Disk {
     return rows.toArray().map(({ log }) => Number(log));
   }
 
+  /** Flips a bit in a command up to `upTo`, often in a step of a split. Only while all writes are on disk. */
+  damage(upTo: number, random: Random): void {
+    const { sql } = this.#database;
+    const query =
+      "SELECT idx, data FROM entries WHERE log IS NOT NULL AND idx <= ? AND coalesce(key, '') LIKE ?";
+    const rows = [...sql.exec(query, upTo, random.pick(["g:%", "%"])).raw<[number, ArrayBuffer]>()];
+    if (rows.length === 0 || this.durableUnit < this.unit) return;
+    const [index, data] = random.pick(rows);
+    sql.exec("UPDATE entries SET data = ? WHERE idx = ?", withWrongBit(new Uint8Array(data), random), index);
+    this.markNextDurable();
+    this.wasDamaged = true;
+  }
+
   /** Empties the database for a later run. */
   recycle(): void {
+    this.empty();
+    spare.push(this.#database);
+  }
+
+  empty(): void {
     const { sql } = this.#database;
     const tables = "SELECT name FROM sqlite_master WHERE type = 'table' AND name <> 'schema_version'";
     for (const { name } of sql.exec(tables).toArray()) sql.exec(`DELETE FROM ${name}`);
     this.#database.markDurable(this.unit);
-    spare.push(this.#database);
+    this.durableUnit = this.unit;
   }
 }

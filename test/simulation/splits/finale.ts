@@ -95,9 +95,9 @@ export class Finale {
         if (status?.split !== undefined) return `${name} is at the step ${status.split.step}`;
         if (status?.commitIndex !== ledger.last) return `${name} lags`;
         if (world.plan.options.sleepAfterMs > 0 && !status.asleep) return `${name} is awake`;
-        // A follower may still remove rows in its sleep.
+        // A follower may still remove rows in its sleep. One that fell asleep with a damaged step does so at its next wake.
         const isForeign = (log: number): boolean => !hasSlot(ledger.slots(), ledger.life(log)?.slot ?? -1);
-        if (status.asleep && disk.livesWithRecords.some(isForeign))
+        if (status.asleep && !disk.wasDamaged && disk.livesWithRecords.some(isForeign))
           return `${name} keeps records of other groups`;
       }
     return null;
@@ -114,7 +114,7 @@ export class Finale {
     machine.step(({ replica }) => {
       const index = replica?.readableIndex ?? null;
       require(replica !== null && index !== null, "all groups serve", () => `${name} can't be read`);
-      probe(name, replica, index, ledger);
+      probe(machine, replica, index, ledger);
     });
   }
 

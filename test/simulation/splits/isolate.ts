@@ -23,7 +23,14 @@ import type { Network } from "./network.ts";
 import type { SplitWorld } from "./world.ts";
 
 /** The problems that faults can cause. A client must never get another one, such as `moved`. */
-const usual = ["no-leader", "outcome-unknown", "too-many-requests", "storage-full", "archive-unavailable"];
+const usual = [
+  "no-leader",
+  "outcome-unknown",
+  "too-many-requests",
+  "storage-full",
+  "archive-unavailable",
+  "unreadable",
+];
 
 /** An isolate of the Worker, with the production routing. It knows only what nodes have told it. */
 export class Isolate {
@@ -83,13 +90,14 @@ export class Isolate {
   }
 }
 
-/** All nodes are set up before a Worker can know them. So the routing has no reason for other calls than requests. */
+/** All nodes are set up before a Worker can know them. So the routing may only look at a node that has lost its storage. */
 function nodesOf(world: SplitWorld, network: Network): Nodes {
   const never = (): never => {
     throw new Error("the Worker sets up a node");
   };
   return {
-    ...{ status: never, prepare: never, start: never, tellDeletion: never, socket: never, abort: never },
+    ...{ prepare: never, start: never, tellDeletion: never, socket: never, abort: never },
+    status: async ({ cluster, id }) => network.machine(cluster, id).status,
     async ask(address, request, { knownIndex: index, knownRecoveryTerm: recoveryTerm, ...terms }) {
       // The simulation of one group covers late commands, and the clocks that they need.
       const sent = { ...request, beganAt: undefined };

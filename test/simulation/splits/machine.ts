@@ -11,6 +11,9 @@ import type { Status } from "../../../src/transport/status.ts";
 import { Finding, require } from "../checks/finding.ts";
 import { Alarm } from "../world/alarm.ts";
 import type { Bucket } from "../world/bucket.ts";
+import { DiskFault } from "../world/disk.ts";
+import { DiskFaults } from "../world/disk-faults.ts";
+import { Haunting } from "../world/haunting.ts";
 import { OutputGate } from "../world/output-gate.ts";
 import { WallClock } from "../world/wall-clock.ts";
 import { Disk } from "./disk.ts";
@@ -28,6 +31,7 @@ export interface Wire {
   readonly bucket: Bucket;
   readonly oracle: {
     asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void;
+    committed(machine: Machine, index: number): void;
     left(machine: Machine, request: Request, answer: Answer): void;
   };
   stepped(machine: Machine, node: Node, before: Status | null): void;
@@ -47,7 +51,8 @@ export class Machine implements Host {
   readonly group: string;
   readonly id: NodeId;
   readonly name: string;
-  readonly disk = new Disk();
+  readonly disk: Disk;
+  readonly faults: DiskFaults;
   readonly archive: ObjectStore | null;
   readonly clock: WallClock;
   readonly trace: RaftTrace | null;
@@ -59,6 +64,7 @@ export class Machine implements Host {
   readonly #wire: Wire;
   readonly #gate: OutputGate;
   readonly #alarm: Alarm;
+  readonly #haunting: Haunting;
   #nodeAlarm: NodeAlarm;
   #node: Node | null = null;
   #incarnation = 0;
@@ -74,6 +80,9 @@ export class Machine implements Host {
     this.#wire = wire;
     this.trace = world.trace.lines && ((event) => world.say(() => `${this.name} ${describeEvent(event)}`));
     this.clock = new WallClock(world);
+    this.faults = new DiskFaults(world);
+    this.disk = new Disk(() => (world.plan.decay === null ? "none" : this.faults.draw()));
+    this.#haunting = new Haunting(world);
     this.#gate = new OutputGate(this.disk, world, (done) => this.step(done));
     this.#alarm = new Alarm(world, this.clock, () =>
       this.step((node) => {
@@ -82,12 +91,12 @@ export class Machine implements Host {
       }),
     );
     this.#nodeAlarm = this.#loadAlarm();
-    const way = () => ({ leave: (effect: () => void) => this.#gate.leave(effect), back: this.#wayBack() });
+    const way = () => ({ leave: (effect: () => void) => this.#leave(effect), back: this.#wayBack() });
     this.archive = world.plan.archive.isThere ? wire.bucket.from(way) : null;
   }
 
   get storage(): Storage {
-    return this.disk.storage;
+    return this.#world.plan.decay === null ? this.disk.storage : this.#haunting.guarding(this.disk.storage);
   }
 
   get isStarted(): boolean {
@@ -97,6 +106,11 @@ export class Machine implements Host {
   /** Whether it is a node of a new group, and has promised never to be born. */
   get hasGivenUp(): boolean {
     return !this.isStarted && this.storage.load()?.hardState.isRemoved === true;
+  }
+
+  /** Whether a member never votes again. */
+  get isDead(): boolean {
+    return this.status === null || this.hasGivenUp;
   }
 
   /** Makes it a node of its group, durably. */
@@ -112,25 +126,48 @@ export class Machine implements Host {
   crash(downMs: number): void {
     const { random, scheduler } = this.#world;
     this.#world.say(() => `${this.name} crashes for ${downMs.toFixed(1)} ms`);
-    this.#incarnation += 1;
-    this.#node = null;
-    this.#gate.crash();
+    this.#haunting.end();
+    this.#forget();
     this.disk.crash(random.below(this.disk.unit - this.disk.durableUnit + 1));
     this.#downUntil = scheduler.now + downMs;
     this.#alarm.crash(downMs);
+  }
+
+  /** Loses its storage, for good. */
+  wipe(): void {
+    this.#world.say(() => `${this.name} loses its storage`);
+    this.disk.empty();
+    this.crash(0);
+    this.status = null;
+  }
+
+  /** The platform begins another life of the object, and the old one goes on for `overlapMs`. Only if all writes are on disk. */
+  supersede(overlapMs: number): void {
+    if (this.#node === null || this.disk.unit > this.disk.durableUnit) return;
+    this.#world.say(() => `${this.name} begins another life`);
+    this.#haunting.begin(this.#node, this.#incarnation, overlapMs, null);
+    this.#forget();
+  }
+
+  #forget(): void {
+    this.#incarnation += 1;
+    this.#node = null;
+    this.#gate.crash();
   }
 
   /** Ends its faults. A machine that is lost stops for good. */
   heal(): void {
     if (this.isLost) this.crash(0);
     this.#downUntil = this.isLost ? Number.POSITIVE_INFINITY : 0;
+    this.faults.heal();
+    this.#haunting.end();
     this.clock.heal();
     this.#alarm.heal();
     this.step(() => {});
   }
 
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
-    this.step((node) => node.receive(messages, (answers) => this.#letOut(answers, () => reply(answers))));
+    this.#arrive((node) => node.receive(messages, (answers) => this.#letOut(answers, () => reply(answers))));
   }
 
   request(
@@ -139,12 +176,14 @@ export class Machine implements Host {
     mayHandOn: boolean,
     give: (answer: Answer, node: Node) => void,
   ) {
-    this.step((node) => {
+    this.#arrive((node) => {
       const check = this.#wire.oracle.asked(this, request);
       node.request(request, timeoutMs, mayHandOn, (answer) => {
         const readable = node.replica?.readableIndex ?? null;
+        // An old life that leads can still hear that its entries are committed.
+        if (this.#haunting.isUnderWay) this.#wire.oracle.committed(this, readable ?? 0);
         this.#checks.push(() => check(answer, readable));
-        this.#gate.leave(() => {
+        this.#leave(() => {
           this.#wire.oracle.left(this, request, answer);
           give(answer, node);
         });
@@ -190,28 +229,51 @@ export class Machine implements Host {
   }
 
   wakeAt(at: number): void {
-    this.#nodeAlarm.ensure(at, this.now());
+    if (!this.#haunting.isUnderWay) this.#nodeAlarm.ensure(at, this.now());
   }
 
   /** Runs one event in the node, which is made from storage if need be, and then the checks. Nothing happens while it is down. */
   step(input: (node: Node) => void): void {
     if (this.#world.scheduler.now < this.#downUntil) return;
-    const node = this.#run(input);
+    const [node, hasFailed] = this.#run(input);
     const before = this.status;
     this.status = node.status();
     this.#world.trace.mix(this.id + (this.status?.lastIndex ?? 0) * 16);
-    this.#wire.stepped(this, node, before);
+    // The disk may lack what a failed follower has in memory. But only a leader is the first to commit something.
+    if (!hasFailed || this.status?.role === "leader") this.#wire.stepped(this, node, before);
     for (const check of this.#checks.splice(0)) check();
     this.#gate.open();
+    if (hasFailed) this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
   }
 
-  #run(input: (node: Node) => void): Node {
+  /** An event from outside may go to the old life. */
+  #arrive(input: (node: Node) => void): void {
+    const old = this.#haunting.incarnation;
+    this.#stepOf(old !== null && this.#world.random.chance(0.5) ? old : this.#incarnation, input);
+  }
+
+  #stepOf(incarnation: number, input: (node: Node) => void): void {
+    if (incarnation === this.#incarnation) this.step(input);
+    else if (incarnation === this.#haunting.incarnation) {
+      this.#haunting.step(input);
+      for (const check of this.#checks.splice(0)) check();
+    }
+  }
+
+  /** An old life has no writes under way, so its messages leave at once. */
+  #leave(effect: () => void): void {
+    if (this.#haunting.isUnderWay) effect();
+    else this.#gate.leave(effect);
+  }
+
+  #run(input: (node: Node) => void): [node: Node, hasFailed: boolean] {
     try {
       if (this.#node === null) this.#nodeAlarm = this.#loadAlarm();
       this.#node ??= new Node(this, this.#world.plan.options);
       input(this.#node);
-      return this.#node;
+      return [this.#node, false];
     } catch (error) {
+      if (error instanceof DiskFault && this.#node !== null) return [this.#node, true];
       if (error instanceof Finding) throw error;
       throw new Finding("no exception", `${this.name} threw ${error instanceof Error ? error.stack : error}`);
     }
@@ -226,21 +288,19 @@ export class Machine implements Host {
   ): void {
     const back = this.#wayBack();
     const done = (reply: Reply | null): void => back(() => answer(reply?.answer ?? null));
-    this.#gate.leave(() => this.#wire.call(this, to, request, { timeoutMs, mayHandOn }, done));
+    this.#leave(() => this.#wire.call(this, to, request, { timeoutMs, mayHandOn }, done));
   }
 
   #letOut(messages: readonly Message[], effect: () => void): void {
     if (messages.length > 0)
       this.#checks.push(() => require(this.isStarted, "unborn", () => `${this.name} sends a message`));
-    this.#gate.leave(effect);
+    this.#leave(effect);
   }
 
-  /** Runs a later step, unless the present instance is gone by then. */
+  /** Runs a later step, unless the life that is at work is gone by then. */
   #wayBack(): (input: (node: Node) => void) => void {
-    const incarnation = this.#incarnation;
-    return (input) => {
-      if (incarnation === this.#incarnation) this.step(input);
-    };
+    const incarnation = (this.#haunting.isUnderWay ? this.#haunting.incarnation : null) ?? this.#incarnation;
+    return (input) => this.#stepOf(incarnation, input);
   }
 
   #loadAlarm(): NodeAlarm {

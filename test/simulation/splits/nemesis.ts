@@ -44,6 +44,15 @@ export class Nemesis {
     every(clock.jumpEveryMs, "clock jump", () =>
       any().clock.jump((2 * random.float() - 1) * clock.jumpMsMax),
     );
+    if (plan.decay !== null) {
+      every(plan.disk.fullEveryMs, "disk full", () =>
+        any().faults.fill(random.float() * plan.disk.fullMsMax),
+      );
+      every(world.timeoutMs, "overlap of two lives", () =>
+        any().supersede(random.float() * nemesis.overlapMsMax),
+      );
+      world.repeat((plan.decay === "wipe" ? 25 : 2) * world.timeoutMs, () => this.#decay(any()));
+    }
     this.#network.onStep = (leader) => {
       if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
     };
@@ -58,6 +67,13 @@ export class Nemesis {
     const peers = this.#network.machines.filter((one) => one.group === leader.group && one !== leader);
     const soon = (timeouts: number, act: () => void) =>
       world.scheduler.after(random.float() * timeouts * timeoutMs, act);
+    if (world.plan.decay !== null && random.chance(0.5))
+      soon(random.pick([0.3, 3]), () => this.#decay(random.pick(heirs)));
+    if (world.plan.decay === "wipe" && step === "founding" && random.chance(0.5)) {
+      const late = random.pick(heirs);
+      this.#cutOff([late], 12);
+      soon(0.5, () => this.#operator.wipeAllBefore(late));
+    }
     if (
       this.#operator.mayLoseMajority &&
       peers.length > 0 &&
@@ -99,6 +115,33 @@ export class Nemesis {
     world.marks.count(`fault: at a step, ${fault}`);
     world.say(() => `${fault}, while ${leader.name} is ${step}`);
     strike();
+  }
+
+  #decay(machine: Machine): void {
+    if (this.#world.plan.decay === "wipe") this.#operator.wipe(machine);
+    else this.#damage(machine);
+  }
+
+  /** Damage strikes one node of a group of three or more, and only rows that the other nodes have too, or will pull. */
+  #damage(machine: Machine): void {
+    const world = this.#world;
+    const { group, status, isStarted } = machine;
+    const peers = this.#network.machines.filter((one) => one.group === group && one !== machine);
+    const isSpared = peers.some(({ disk, isLost }) => disk.wasDamaged || isLost);
+    if (
+      status === null ||
+      isSpared ||
+      status.configuration.voters.length < 3 ||
+      !world.strikes(1, "row damaged")
+    )
+      return;
+    const voters = status.configuration.voters.map((id) => this.#network.machine(group, id));
+    const upTo = isStarted
+      ? Math.min(...voters.map((one) => one.status?.commitIndex ?? 0))
+      : Number.MAX_SAFE_INTEGER;
+    world.say(() => `a row of ${machine.name} is damaged`);
+    machine.disk.damage(upTo, world.random);
+    if (world.random.chance(0.3)) machine.crash(0);
   }
 
   #crash(machine: Machine): void {

@@ -1,3 +1,4 @@
+import { groupNameAt } from "../../../src/log/slot.ts";
 import { bootstrapIdentity, isJoint, membersOf, votersOf } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { inIdentity } from "../../../src/routing/cluster.ts";
@@ -15,6 +16,9 @@ export class Operator {
   readonly #world: SplitWorld;
   readonly #network: Network;
   #hasRecovered = false;
+  /** The groups in which a node has lost its storage, and those that may have too few voters for that. */
+  readonly #wiped = new Set<string>();
+  readonly #shrunk = new Set<string>();
   /** Whether a forced recovery is under way. */
   isRecovering = false;
 
@@ -39,10 +43,78 @@ export class Operator {
     );
     atLeader(plan.changeEveryMs, (leader) => this.replace(leader, this.#voter(leader)));
     atLeader(40 * world.timeoutMs, (leader) => this.loseMajority(leader.group));
+    if (plan.decay === "wipe") this.#tend();
   }
 
-  cancel(leader: Machine, at: number): void {
-    this.#ask(leader, { kind: "split", cancel: { at, acceptsLoss: false } });
+  /** Without a lost majority or storage, no split is in doubt. Then it must do no harm to accept a loss. */
+  cancel(
+    leader: Machine,
+    at: number,
+    acceptsLoss = !this.#world.plan.losesMajority && this.#world.plan.decay !== "wipe",
+  ): void {
+    this.#ask(leader, { kind: "split", cancel: { at, acceptsLoss } });
+  }
+
+  /** Lets one of at least three voters lose its storage, once in each group. */
+  wipe(machine: Machine): void {
+    const { group, id, status } = machine;
+    const { voters = [] } = this.#ledgerOf(group)?.configuration ?? status?.configuration ?? {};
+    const isWeak =
+      this.#wiped.has(group) || this.#shrunk.has(group) || (status?.identity.regions.length ?? 0) < 3;
+    if (isWeak || !voters.includes(id) || !this.#world.strikes(1, `storage lost, ${status?.phase}`)) return;
+    this.#wiped.add(group);
+    machine.wipe();
+  }
+
+  /** Lets all nodes of a new group lose their storage, mostly after it has served. The release must still wait for the node `late`. */
+  wipeAllBefore(late: Machine): void {
+    const { healed, random, scheduler, timeoutMs } = this.#world;
+    if (healed || this.#hasRecovered || late.isStarted || late.isDead) return;
+    const ledger = this.#ledgerOf(late.group);
+    if (
+      ledger?.configuration.voters.includes(late.id) &&
+      random.chance(ledger.last > ledger.bornAt ? 0.5 : 0.05)
+    )
+      this.#wipeAll(late.group);
+    else scheduler.after(timeoutMs / 4, () => this.wipeAllBefore(late));
+  }
+
+  /** A group that has begun a split of its own is spared. */
+  #wipeAll(group: string): void {
+    const { machines, oracle } = this.#network;
+    const own = machines.filter((one) => one.group === group);
+    const isParent =
+      own.some(({ status }) => status?.split && groupNameAt("main", status.split.at) !== group) ||
+      machines.some(({ status }) => status?.identity.origin?.group === group);
+    if (isParent || !this.#world.strikes(1, "storage lost, all of a new group")) return;
+    oracle.abandoned.add(group);
+    this.#wiped.add(group);
+    for (const machine of own) machine.wipe();
+  }
+
+  /** Does what the runbook says about nodes that have lost their storage, also when the faults are over. */
+  #tend(): void {
+    const { machines, oracle } = this.#network;
+    const leaders = machines.filter((one) => one.status?.role === "leader" && !one.isLost);
+    for (const ledger of oracle.ledgers.filter(({ group }) => this.#wiped.has(group))) {
+      const { group, from, parent, configuration } = ledger;
+      const dead = configuration.voters.filter((id) => this.#network.machine(group, id).isDead);
+      const [first] = dead;
+      if (first === undefined) continue;
+      const [survivor] = this.#survivors(ledger);
+      if (dead.length < configuration.voters.length / 2)
+        for (const leader of leaders.filter((one) => one.group === group)) this.replace(leader, first);
+      else if (parent?.step(from, "released") === null) {
+        oracle.abandoned.add(group);
+        for (const leader of leaders.filter((one) => one.group === parent.group))
+          this.cancel(leader, from, true);
+      } else if (survivor !== undefined && !this.isRecovering) this.#recover(ledger, survivor);
+    }
+    this.#world.scheduler.after(8 * this.#world.timeoutMs, () => this.#tend());
+  }
+
+  #ledgerOf(group: string): Ledger | undefined {
+    return this.#network.oracle.ledgers.find((one) => one.group === group);
   }
 
   /** Replaces a voter, or only adds or removes one. No group shrinks to one voter, which could go on after it is lost. */
@@ -55,10 +127,12 @@ export class Operator {
     const { length } = configuration.voters;
     const peers = this.#network.machines.filter(({ group }) => group === leader.group);
     const id = Math.max(configuration.nextId, ...peers.map((peer) => peer.id + 1));
-    const add = length > 2 && random.chance(0.2) ? [] : [{ id, region: "weur" }];
+    const add =
+      length > 2 && !this.#wiped.has(leader.group) && random.chance(0.2) ? [] : [{ id, region: "weur" }];
     const remove = length < 3 || (length === 3 && add.length > 0 && random.chance(0.1)) ? [] : [old];
     const hired = { ...bootstrapIdentity(leader.group, id, identity.regions), ...inIdentity(plan.groups) };
-    if (add.length > 0)
+    if (add.length === 0) this.#shrunk.add(leader.group);
+    else
       this.#network
         .machine(leader.group, id)
         .hire({ ...hired, region: "weur", configuration, configurationIndex });
@@ -72,18 +146,24 @@ export class Operator {
 
   /** Gives up all nodes of a group but one: `wish`, if that node can go on alone. */
   loseMajority(group: string, wish?: Machine): void {
-    const ledger = this.#network.oracle.ledgers.find((one) => one.group === group);
+    const ledger = this.#ledgerOf(group);
     if (!this.mayLoseMajority || ledger === undefined) return;
     const able = this.#survivors(ledger);
     if (able.length < 2) return;
     this.#hasRecovered = true;
-    this.#recover(ledger, able.find((one) => one === wish) ?? this.#world.random.pick(able));
+    const { random, plan } = this.#world;
+    const survivor = able.find((one) => one === wish) ?? random.pick(able);
+    this.#recover(ledger, survivor);
+    const split = survivor.status?.split;
+    if (plan.decay === "wipe" && split && split.step !== "clearing" && random.chance(0.3))
+      this.#wipeAll(groupNameAt("main", split.at));
   }
 
   /** The voters that can go on alone. Only first nodes count, because a new Worker knows no others. */
   #survivors({ group, configuration }: Ledger): readonly Machine[] {
     return configuration.voters
       .map((id) => this.#network.machine(group, id))
+      .filter(({ disk }) => !disk.wasDamaged)
       .filter(({ isStarted, id, status }) => isStarted && id <= (status?.identity.regions.length ?? 0));
   }
 
@@ -95,6 +175,7 @@ export class Operator {
     for (const other of others) other.isLost = true;
     world.say(() => `all of ${ledger.group} but ${survivor.name} are lost`);
     this.isRecovering = true;
+    this.#shrunk.add(ledger.group);
     const again = (): void => {
       const configuration = survivor.status?.configuration ?? ledger.configuration;
       this.isRecovering &&= ledger.configuration.recoveryTerm === recoveryTerm;

@@ -19,6 +19,8 @@ import type { SplitWorld } from "./world.ts";
 export class Oracle {
   /** The names of the logs of which a forced recovery has lost or revived entries. Nothing is promised for them. */
   readonly harmed = new Set<string>();
+  /** The groups that an operator may give up, with all that they have committed. */
+  readonly abandoned = new Set<string>();
   /** The records that any group has committed. */
   readonly #records = new Set<number>();
   readonly #world: SplitWorld;
@@ -90,7 +92,7 @@ export class Oracle {
       if (status.commitIndex < status.configurationIndex) return;
       this.#recover(machine, ledger, status.configurationIndex);
     }
-    while (ledger.last < status.commitIndex) this.#commit(ledger, entryAt(machine, ledger.last + 1));
+    this.committed(machine, status.commitIndex);
     const [own, due] = [machine.disk.storage.appended, ledger.entries].map((all) =>
       all.get(status.commitIndex),
     );
@@ -99,6 +101,12 @@ export class Oracle {
     if (status.identity.origin !== undefined && before?.phase !== "started")
       this.#birth(machine, node, ledger);
     if (status.snapshotIndex !== before?.snapshotIndex) this.#compacted(name, status.snapshotIndex, ledger);
+  }
+
+  /** A life of a machine knows that the entries up to `index` are committed. */
+  committed(machine: Machine, index: number): void {
+    const ledger = this.#ledgerOf(machine);
+    while (ledger !== null && ledger.last < index) this.#commit(ledger, entryAt(machine, ledger.last + 1));
   }
 
   /** Null for a node from before its group's forced recovery: its log is no longer the group's. */
@@ -113,7 +121,8 @@ export class Oracle {
     return this.ledgers.findLast((ledger) => ledger.beganWith(slot)) as Ledger;
   }
 
-  #birth({ name, status }: Machine, { replica }: Node, ledger: Ledger): void {
+  #birth(machine: Machine, { replica }: Node, ledger: Ledger): void {
+    const { name, status } = machine;
     require(!this.#givenUp.has(name), "birth", () => `${name} is born, although it had given up`);
     this.#world.marks.count("reached: a node was born");
     const index = replica?.readableIndex ?? null;
@@ -121,7 +130,7 @@ export class Oracle {
     if (index === null && (status?.lastIndex ?? 0) > ledger.bornAt) return;
     require(replica !== null && index !== null && index >= ledger.bornAt, "birth", () =>
       `${name} starts, and can't read up to ${ledger.bornAt}`);
-    probe(name, replica, index, ledger);
+    probe(machine, replica, index, ledger);
   }
 
   #compacted(node: string, index: number, ledger: Ledger): void {
@@ -137,24 +146,25 @@ export class Oracle {
       const own = survivor.disk.storage.appended.get(at);
       return at > ledger.bornAt && own !== undefined && own.checksum !== ledger.entries.get(at)?.checksum;
     };
-    const harm = (entry: Entry): void => {
-      const logged = toLogEntry(entry);
-      if (logged === null) return;
-      const name = ledger.nameIn(logged);
-      this.harmed.add(name === ALIASES_LOG && logged.kind === "document" ? logged.key : name);
-    };
     let shared = Math.min(ledger.last, index - 1);
     while (differs(shared)) shared -= 1;
-    for (const entry of ledger.entries.values()) if (entry.index > shared) harm(entry);
+    for (const entry of ledger.entries.values()) if (entry.index > shared) this.#harm(ledger, entry);
     ledger.rewind(shared);
     this.#world.marks.count("reached: a majority was given up");
     while (ledger.last < index) {
       const entry = entryAt(survivor, ledger.last + 1);
-      harm(entry);
+      this.#harm(ledger, entry);
       // The recovery commits the survivor's last entries, and one of them may be a step.
       const logged = ledger.add(entry)?.name === GROUPS_LOG ? toLogEntry(entry) : null;
       if (logged?.kind === "document") this.#stepped(ledger, logged.key);
     }
+  }
+
+  #harm(ledger: Ledger, entry: Entry): void {
+    const logged = toLogEntry(entry);
+    if (logged === null) return;
+    const name = ledger.nameIn(logged);
+    this.harmed.add(name === ALIASES_LOG && logged.kind === "document" ? logged.key : name);
   }
 
   #commit(ledger: Ledger, entry: Entry): void {
@@ -240,7 +250,11 @@ export class Oracle {
     }
     if (heir === undefined) return;
     if (step === "cancelled") {
-      require(heir.last === heir.bornAt, "one owner", () => `${group} is cancelled after it has committed`);
+      const hasCommitted = heir.last > heir.bornAt;
+      require(!hasCommitted || this.abandoned.has(group), "one owner", () =>
+        `${group} is cancelled after it has committed`);
+      if (hasCommitted) marks.count("reached: a group that had committed was given up");
+      for (const entry of heir.entries.values()) this.#harm(heir, entry);
       heir.isCancelled = true;
     }
     if (step !== "released" || isInDoubt) return;

@@ -16,6 +16,8 @@ export interface SplitPlan extends Plan {
   readonly ambush: number;
   /** Whether one group may lose its majority for good. */
   readonly losesMajority: boolean;
+  /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two lives. */
+  readonly decay: "wipe" | "damage" | null;
   /** The most bytes that pad a record. */
   readonly paddingMax: number;
 }
@@ -51,6 +53,7 @@ export function drawSplitPlan(seed: number): SplitPlan {
     changeEveryMs: random.chance(0.4) ? every(15) : 0,
     ambush: random.pick([0.2, 0.5, 0.8]),
     losesMajority: random.chance(0.4),
+    decay: seed % 4 === 3 ? random.pick(["wipe", "wipe", "damage"] as const) : null,
     paddingMax: cause === "storage" ? 700 : 24,
   };
 }

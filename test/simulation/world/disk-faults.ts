@@ -1,12 +1,12 @@
 import type { Fault } from "./disk.ts";
-import type { World } from "./world.ts";
+import type { Surroundings } from "./world.ts";
 
 /** Which of a machine's writes fail, and how. */
 export class DiskFaults {
-  readonly #world: World;
+  readonly #world: Surroundings;
   #fullUntil = 0;
 
-  constructor(world: World) {
+  constructor(world: Surroundings) {
     this.#world = world;
   }
 

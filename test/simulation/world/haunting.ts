@@ -1,7 +1,7 @@
 import type { Node } from "../../../src/node/node.ts";
 import { InvariantError } from "../../../src/raft/types.ts";
 import type { Storage } from "../../../src/storage/contract.ts";
-import type { World } from "./world.ts";
+import type { Surroundings } from "./world.ts";
 
 /** The platform has started another life of this object: the storage belongs to that one now. */
 class Superseded extends Error {}
@@ -29,12 +29,12 @@ interface Ghost {
 
 /** The remains of a machine's previous life. */
 export class Haunting {
-  readonly #world: World;
+  readonly #world: Surroundings;
   #ghost: Ghost | null = null;
   /** The step at hand is the ghost's. */
   isUnderWay = false;
 
-  constructor(world: World) {
+  constructor(world: Surroundings) {
     this.#world = world;
   }
 
