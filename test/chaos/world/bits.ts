@@ -9,8 +9,8 @@ import { useDatabases } from "./databases.ts";
 const rowsMax = 20;
 
 /**
- * Flips a bit in the data of some rows of a node, while no process uses its database. Configurations and the steps of splits are
- * left as they are: a node that can't read its own does not start, and must be replaced.
+ * Flips a bit in the data of some rows of a node, while no process uses its database. Configurations are left as they are:
+ * a node that can't read its own does not start, and must be replaced. The simulation of splits damages their steps.
  */
 export function flipBits(directory: string, group: string, victim: number, random: Random): void {
   useDatabases(directory, group, { readOnly: false }, (database, node) => {

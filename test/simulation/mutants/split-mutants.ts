@@ -156,13 +156,13 @@ export const splitMutants: readonly SplitMutant[] = [
     file: splits,
     original: "this.all.length === 0 && this.#known === null",
     fault: "false",
-    seed: 3,
+    seed: 239,
   },
   {
     name: "split: a group can be given up while its nodes have their storage",
     file: splitter,
     original: 'this.#count("absent") === split.regions.length',
     fault: "true",
-    seed: 2,
+    seed: 28,
   },
 ];
