@@ -88,16 +88,26 @@ export class Ledger {
     return { from: this.from, until: Math.min(this.#first.until, ...own) };
   }
 
+  /** The slots without those of an open plan, which a forced recovery may have put in doubt. */
+  sureSlots(index: number): Slots {
+    const { from, until } = this.slots(index);
+    if (this.configuration.recoveryTerm === 0) return { from, until };
+    const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
+    const planned = keys.map((key) => Number(key.split(":")[1]));
+    const open = planned.filter((at) => at > from && this.step(at, "cancelled", index) === null);
+    return { from, until: Math.min(until, ...open) };
+  }
+
   /** Whether a slot was among those of the group at its beginning. */
   beganWith(slot: number): boolean {
     return hasSlot(this.#first, slot);
   }
 
   /** The slot at which to look for a name, if another group has it; else null. */
-  pointer(name: string, index = this.last): number | null {
+  pointer(name: string, index = this.last, slots = this.slots(index)): number | null {
     const alias = this.version(ALIASES_LOG, index)?.documents.get(name);
     const slot = this.version(name, index)?.slot ?? (alias && toNatural(unpack(alias.value)[0]));
-    return slot === undefined || hasSlot(this.slots(index), slot) ? null : slot;
+    return slot === undefined || hasSlot(slots, slot) ? null : slot;
   }
 
   /** The name of the log that an entry is about. */
