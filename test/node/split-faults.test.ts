@@ -184,3 +184,48 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     expect(fleet.node("main/3").replica?.result(query, index)).toMatchObject({ slots: { until: 0x8000 } });
   });
 });
+
+describe("a forced recovery commits no cancellation of a split that has happened", () => {
+  const cancel: Request = { kind: "split", cancel: { at: 0x8000, acceptsLoss: false } };
+  const leads = (fleet: Fleet, node: string): boolean => fleet.node(node).status()?.role === "leader";
+
+  function cutOff(fleet: Fleet, ...nodes: readonly string[]): void {
+    fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
+  }
+
+  /** The others go on for a while, and are then lost. Returns how many groups take the next record of a log of the upper half. */
+  function ownersAfterRecovery(fleet: Fleet, survivor: number): number {
+    const others = [1, 2, 3].filter((id) => id !== survivor);
+    cutOff(fleet, `main/${survivor}`);
+    fleet.pass(4_000);
+    cutOff(fleet, ...others.map((id) => `main/${id}`));
+    fleet.ask(`main/${survivor}`, { kind: "recover", lost: others });
+    fleet.pass(1_000);
+    return [`main/${survivor}`, "main~8/1"].filter(
+      (node) => fleet.ask(node, batch(high, 3)).kind === "outcome",
+    ).length;
+  }
+
+  test("if the old leader has answered only a heartbeat of the next one", () => {
+    const fleet = filled({ ...options, tailEntries: 100 });
+    cutOff(fleet, ...newNodes);
+    fleet.ask("main/1", { kind: "split" });
+    fleet.pass(200);
+    cutOff(fleet, "main/1");
+    answersOf(fleet.node("main/1"), cancel);
+    fleet.until(() => leads(fleet, "main/2"));
+    fleet.pass(300);
+    cutOff(fleet);
+    fleet.until(() => (fleet.node("main/2").status()?.peers[0]?.matchIndex ?? 0) > 0);
+    expect(ownersAfterRecovery(fleet, 1)).toBe(1);
+  });
+
+  test("if a leader of a short term has never heard of the step `split`", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/1"]);
+    fleet.until(() => leads(fleet, "main/2"));
+    cutOff(fleet, "main/2");
+    answersOf(fleet.node("main/2"), cancel);
+    expect(ownersAfterRecovery(fleet, 2)).toBe(1);
+  });
+});

@@ -116,11 +116,14 @@ export class Splitter {
   }
 
   /**
-   * Lets a leader that is awake cancel a split. If the split is in doubt, the new group may have acknowledged records. Then the
-   * caller must accept that they are lost.
+   * Lets a leader that is awake cancel a split, once an entry of its term is committed. If the split is in doubt, the new group may
+   * have acknowledged records. Then the caller must accept that they are lost.
    */
   cancel(at: number, acceptsLoss: boolean): number | SplitRefusal | "not-leader" {
-    const { splits } = this.#parts;
+    const { raft, splits } = this.#parts;
+    const { role, commitIndex } = raft.state;
+    // Otherwise an earlier leader's step `split` may still be committed, and a forced recovery here would commit this step too.
+    if (role.name !== "leader" || commitIndex < role.termStart) return "not-leader";
     if (splits.all.some((split) => split.at === at && split.steps.cancelled !== NEVER)) return at;
     const split = this.#open;
     if (split?.at !== at) return "no-such-split";
@@ -172,7 +175,7 @@ export class Splitter {
     return this.#write(split.at, step, encodeStep(first));
   }
 
-  #nextStep(split: Split, { peers }: Leader): Step | null {
+  #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
     const contacts = this.#contacts;
     const [givenUp, absent, half] = [this.#count("given-up"), this.#count("absent"), contacts.length / 2];
     const isSplit = split.steps.split !== NEVER;
@@ -189,8 +192,10 @@ export class Splitter {
       return givenUp >= half || isUnfounded ? "cancelled" : null;
     }
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
-    // Whichever member survives a lost majority must know of the plan.
-    const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= split.steps.planned);
+    // Whichever member survives a lost majority must know of the plan. It must hold no earlier leader's step `cancelled`, which its
+    // recovery would commit. An entry of this term has replaced any such step.
+    const needed = Math.max(split.steps.planned, termStart);
+    const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
     if (isKnown && contacts.every((contact) => this.#isReady(contact))) return "split";
     // A node that has all rows gets no more while the group is idle, but it is not stuck.
     const times = isKnown

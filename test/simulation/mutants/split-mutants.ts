@@ -112,7 +112,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the step is written before all members hold the plan",
     file: splitter,
-    original: "matchIndex >= split.steps.planned",
+    original: "matchIndex >= needed",
     fault: "true",
     seed: 332,
   },
