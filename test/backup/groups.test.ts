@@ -83,7 +83,9 @@ test("one log comes from its own group, though logs of other groups have the sam
 /** A file with two groups, which has these storages as they are. */
 async function fileOfGroups(archives: readonly SmallArchive[]): Promise<string> {
   const groups = archives.map((archive, at) =>
-    backUp(archive, undefined, toIndex(0), { name: groupNameAt("main", (at * SLOTS) / 2), groups: 2 }),
+    backUp(archive, undefined, toIndex(0), {
+      cluster: { name: groupNameAt("main", (at * SLOTS) / 2), groups: 2 },
+    }),
   );
   return fileOf(Buffer.concat((await Promise.all(groups)).flat()));
 }

@@ -8,7 +8,7 @@ import { createCommand } from "../../src/log/state.ts";
 import type { Command, CreateCommand } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
-import { appendTo, begun, everything, lastIndex, run } from "../storage/fixture.ts";
+import { appendTo, begun, everything, forkOf, lastIndex, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
 import { backUp, compact, stepsFrom, take } from "./rounds.ts";
 import { SmallArchive } from "./small-archive.ts";
@@ -161,6 +161,14 @@ const replaced: Action[] = [...emptied, appendTo("a", { producer: { id: "p", epo
 const overtaken: Action[] = Array.from({ length: 6 }, () => appendTo("a"));
 const meanwhile: Action[] = [{ archive: "a" }, { archive: "a" }, { archive: "a" }, "compact"];
 
+/** One page has the rows of a source, and then a volume of its fork. */
+const archivedFork: Action[] = [
+  appendTo("a"),
+  forkOf("a", "b"),
+  ...Array.from({ length: 4 }, () => appendTo("b")),
+  { archive: "b" },
+];
+
 /** The cluster has forgotten the batch that sealed the log by the last day, and the restored one has not. */
 const sealedLongAgo: Action[][] = [
   [createCommand("d")],
@@ -176,39 +184,47 @@ const begunAgain: Action[][] = [
 ];
 
 it("a restored cluster is what was backed up, whatever happened meanwhile", async () => {
+  const pages = fc.constantFrom(3, 3, 10, 100);
   await fc.assert(
-    fc.asyncProperty(actions(40), fc.array(actions(4), { maxLength: 10 }), async (before, during) => {
-      const storage = begun(memoryStorage());
-      const original = new SmallArchive(storage);
-      act(original, [createCommand("a"), ...before], 1_000);
-      const rounds = during.values();
-      const file = await backUp(original, () => act(original, rounds.next().value ?? [], 2_000));
-      const copy = begun(memoryStorage());
-      const restored = new SmallArchive(copy);
-      const steps = await stepsFrom(file);
-      const archiveAll = (): void => {
-        for (const it of names) restored.take(it, 9_000);
-      };
-      take(copy, steps, { between: archiveAll });
-      // What is dead may be gone at one of them, and still there at the other.
-      compact(storage);
-      compact(copy);
-      expectSame(original, restored);
-      take(copy, steps);
-      expectSame(original, restored);
-      // The last log of this one is not whole, although its source may be, and be archived.
-      const partly = new SmallArchive(begun(memoryStorage()));
-      take(partly.storage, steps.slice(0, -1));
-      for (const it of names) partly.take(it, 9_000);
-      await stepsFrom(await backUp(partly));
-      expect(names.map((it) => nextStart(copy, it))).toEqual(names.map((it) => nextStart(storage, it)));
-    }),
+    fc.asyncProperty(
+      actions(40),
+      fc.array(actions(4), { maxLength: 10 }),
+      pages,
+      async (before, during, pageRows) => {
+        const storage = begun(memoryStorage());
+        const original = new SmallArchive(storage);
+        act(original, [createCommand("a"), ...before], 1_000);
+        const rounds = during.values();
+        const between = (): void => act(original, rounds.next().value ?? [], 2_000);
+        const file = await backUp(original, between, toIndex(0), { pageRows });
+        const copy = begun(memoryStorage());
+        const restored = new SmallArchive(copy);
+        const steps = await stepsFrom(file);
+        const archiveAll = (): void => {
+          for (const it of names) restored.take(it, 9_000);
+        };
+        take(copy, steps, { between: archiveAll });
+        // What is dead may be gone at one of them, and still there at the other.
+        compact(storage);
+        compact(copy);
+        expectSame(original, restored);
+        take(copy, steps);
+        expectSame(original, restored);
+        // The last log of this one is not whole, although its source may be, and be archived.
+        const partly = new SmallArchive(begun(memoryStorage()));
+        take(partly.storage, steps.slice(0, -1));
+        for (const it of names) partly.take(it, 9_000);
+        await stepsFrom(await backUp(partly));
+        expect(names.map((it) => nextStart(copy, it))).toEqual(names.map((it) => nextStart(storage, it)));
+      },
+    ),
     {
       numRuns: 300,
       examples: [
-        [emptied, []],
-        [replaced, []],
-        [overtaken, [meanwhile]],
+        [emptied, [], 3],
+        [replaced, [], 3],
+        [overtaken, [meanwhile], 3],
+        [archivedFork, [], 100],
       ],
     },
   );

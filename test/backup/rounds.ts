@@ -15,12 +15,12 @@ import type { QueryRequest } from "../../src/transport/protocol.ts";
 import { command, lastIndex, persist } from "../storage/fixture.ts";
 import type { SmallArchive } from "./small-archive.ts";
 
-/** Backs up a storage, a few rows at a time: those after an index. `between` may change it after each part. */
+/** Backs up a storage, `pageRows` rows at a time: those after an index. `between` may change it after each part. */
 export async function backUp(
   archive: SmallArchive,
   between: () => void = () => undefined,
   after: Index = toIndex(0),
-  cluster = { name: "main", groups: 1 },
+  { cluster = { name: "main", groups: 1 }, pageRows = 3 } = {},
 ): Promise<readonly Uint8Array[]> {
   const slots = firstSlotsOf({ cluster: cluster.name, groups: cluster.groups });
   let isFirst = true;
@@ -29,7 +29,7 @@ export async function backUp(
     if (!isFirst) between();
     isFirst = false;
     const index = lastIndex(archive.storage);
-    const small = asked.kind === "rows" ? { ...asked, bytesMax: 1_000, countMax: 3 } : asked;
+    const small = asked.kind === "rows" ? { ...asked, bytesMax: 400 * pageRows, countMax: pageRows } : asked;
     return { kind: "result", result: archive.ask(small, index, slots), index };
   };
   const api = {

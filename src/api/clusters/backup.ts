@@ -150,8 +150,9 @@ export class BackupSource {
   }
 
   /**
-   * A page of rows. The records of a volume come before its row, so that a backup with the row always has the records too. The
-   * volumes of another group's logs are left out: that group may have removed them.
+   * A page of rows. The records of a volume come just before its row. So a backup with the row always has the records too, and a
+   * fork's records come after the rows of its source. The volumes of another group's logs are left out: that group may have removed
+   * them.
    */
   async *#partsOf({ result, index }: QueryAnswer<Rows>, after: Index): AsyncGenerator<Part, void, undefined> {
     const { entries, upTo, isArchived, slots } = result;
@@ -159,8 +160,11 @@ export class BackupSource {
     for (const [at, entry] of entries.entries()) {
       const archive = isArchived ? archiveIn(entry) : null;
       if (archive === null || !hasSlot(slots, archive.volume.slot)) continue;
+      const earlier = entries.slice(begin, at);
+      const last = earlier.at(-1)?.index ?? reached;
+      if (last > reached) yield { kind: "rows", after: reached, upTo: last, entries: earlier };
       yield* this.#archived(archive, index);
-      yield { kind: "rows", after: reached, upTo: entry.index, entries: entries.slice(begin, at + 1) };
+      yield { kind: "rows", after: last, upTo: entry.index, entries: [entry] };
       [reached, begin] = [entry.index, at + 1];
     }
     if (reached < upTo) yield { kind: "rows", after: reached, upTo, entries: entries.slice(begin) };
