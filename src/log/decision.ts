@@ -84,9 +84,9 @@ function timesAfter(change: Partial<LogState>, { life, now }: Subject): ChangeTi
 
 /** The change of the state if the records before `before` are trimmed. */
 export function trimmed({ life: { id, state }, view }: Subject, before: number): Partial<LogState> {
-  const last = view.batchAt(id, before - 1);
-  const isWhole = last !== null && last.start + last.count === before;
-  const whole = last === null || isWhole ? last : view.batchAt(id, last.start - 1);
+  let whole = view.batchAt(id, before - 1);
+  // One step back may not be enough: a batch of a volume can still have its row, and the batches before it none.
+  while (whole !== null && whole.start + whole.count > before) whole = view.batchAt(id, whole.start - 1);
   return { earliest: toSeq(before), trimmedBytes: Math.max(state.trimmedBytes, whole?.bytes ?? 0) };
 }
 

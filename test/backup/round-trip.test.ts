@@ -296,3 +296,15 @@ it("a retry of the batch that sealed a log is recognized even if its records wer
     outcome: { refusal: { reason: "batch-trimmed", closed: true } },
   });
 });
+
+it("a trim frees no bytes of a volume that has records left, even if one of its batches has kept a row for its producer", () => {
+  const archive = new SmallArchive(begun(memoryStorage()));
+  const ofProducer = appendTo("a", { count: 2, producer: { id: "p", epoch: 0, seq: 0 } });
+  const appends = [appendTo("a"), ofProducer, ...Array.from({ length: 5 }, () => appendTo("a"))];
+  act(archive, [createCommand("a"), ...appends], 1_000);
+  archive.take("a", 1_000, 40);
+  compact(archive.storage);
+  expect(archivedIn(archive, "a")).toBeGreaterThan(3);
+  act(archive, [{ kind: "trim", name: "a", before: 2 }], 1_000);
+  expect(archive.storage.view(everything).life("a")?.state).toMatchObject({ earliest: 2, trimmedBytes: 0 });
+});

@@ -13,9 +13,6 @@ import type { ResultOf } from "../../src/transport/answers.ts";
 import type { Query } from "../../src/transport/protocol.ts";
 import { command, lastIndex, persist } from "../storage/fixture.ts";
 
-/** One or two batches. */
-const volumeBytes = 10;
-
 /** Volumes in memory, and the storage whose old records they have. */
 export class SmallArchive {
   readonly storage: Storage;
@@ -29,8 +26,8 @@ export class SmallArchive {
     this.storage = storage;
   }
 
-  /** Makes one volume of the oldest records of a log, if it has enough. */
-  take(name: string, now: number): void {
+  /** Makes one volume of the oldest records of a log, if it has enough. By default that is one or two batches. */
+  take(name: string, now: number, volumeBytes = 10): void {
     const last = lastIndex(this.storage);
     const view = this.storage.view(last);
     const life = view.life(name);
