@@ -153,7 +153,7 @@ export interface ClusterDescription {
   readonly name: string;
   /** The regions of its first nodes. Its status shows the present members. */
   readonly regions: readonly string[];
-  /** Only if it has several: how many Raft groups share its logs. `clusters()` counts splits too, the other methods don't. */
+  /** Only if it began with several: the number of its first Raft groups. Its status shows the present groups. */
   readonly groups?: number | undefined;
   /** Only if it is deleted: when its nodes erase all that they hold, ms since the epoch. */
   readonly erasedAt?: number | undefined;

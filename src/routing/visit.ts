@@ -1,9 +1,8 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
-import { Problem } from "../http/problem.ts";
+import type { Problem } from "../http/problem.ts";
 import { clusterNameIn } from "../http/scope.ts";
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
-import { firstSlotOf, groupIdOf } from "../log/slot.ts";
 import type { Command, Settings } from "../log/types.ts";
 import { type Index, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
@@ -125,25 +124,6 @@ export async function inEach<Key, T>(
     if (left.length === 0) return groups.map((group) => results.get(group) as T);
     await Promise.all(left.map(async (group) => results.set(group, await work(group))));
   }
-}
-
-/** A visit to the group with this id. Throws the problems `group-not-found` and `no-leader`. */
-export async function inGroup(at: Visit, id: string): Promise<Visit> {
-  const known = (): readonly Cluster[] => at.api.roster.groups(at.cluster) ?? [at.cluster];
-  const slot = firstSlotOf(`~${id}`);
-  // The nearest known group before it is an ancestor, or has the slots that it would have.
-  for (let asked: Cluster | undefined; ; ) {
-    const cluster = known().findLast(({ name }) => firstSlotOf(name) <= slot) ?? at.cluster;
-    if (groupIdOf(cluster.name) === id) return { ...at, cluster: id === "0" ? at.cluster : cluster };
-    if (cluster === asked) break;
-    asked = cluster;
-    await askGroup({ ...at, cluster }, { kind: "ends", names: [] }, newest);
-  }
-  const ids = known().map(({ name }) => groupIdOf(name));
-  throw new Problem(
-    "group-not-found",
-    `The cluster ${at.cluster.name} has no group ${id}, only: ${ids.join(", ")}.`,
-  );
 }
 
 /** The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`, and in a node `moved`. */

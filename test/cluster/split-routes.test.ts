@@ -81,7 +81,7 @@ test("a split that waits for a node shows that, allows no second one, and can be
   expect(JSON.stringify(await cluster.status())).not.toMatch(/group|split/);
 });
 
-test("the next split takes another id, and the status, the list and the bootstrap go on working", async () => {
+test("the next split takes another id, and the status and the bootstrap go on working", async () => {
   expect(await program.run("groups", "split")).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/the new group 8001 .* 2 groups now/),
@@ -89,7 +89,6 @@ test("the next split takes another id, and the status, the list and the bootstra
   expect(await ids()).toEqual(["0", "8001"]);
   expect((await fetch(`${local.url}/readyz`)).status).toBe(200);
   expect(await cluster.metrics()).toContain('timberline_groups{cluster="main"} 2\n');
-  expect(await client.clusters()).toMatchObject([{ name: "main", groups: 2 }]);
   expect(await cluster.create({ groups: 1 })).toMatchObject({ name: "main" });
   expect(await send("DELETE", "0/splits/8001")).toBe("409 split-refused");
 });

@@ -11,9 +11,10 @@ import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
 import { binary, queryWith, route } from "../../routing/api-route.ts";
-import { askGroup, type Freshness, inGroup, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
+import { askGroup, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { callOf } from "../../routing/world.ts";
 import type { QueryAnswer, Rows } from "../../transport/protocol.ts";
+import { reachGroup } from "./surveys.ts";
 
 const backupType = "application/vnd.timberline.backup";
 
@@ -42,7 +43,7 @@ export const backupCluster = route({
   async handle({ c, api, query, visit }) {
     const after = toIndex(query.after);
     // The path is read only now: while the body is sent, the request no longer has its route's parameters.
-    const { cluster } = await inGroup(await visit(), query.group);
+    const { cluster } = await reachGroup(await visit(), query.group);
     const source = new BackupSource(() => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) }));
     const first = await source.rowsAfter(after, newest);
     if (after > first.index)

@@ -18,7 +18,6 @@ import { unlisted } from "../../routing/directory.ts";
 import { regions } from "../../routing/regions.ts";
 import type { Api } from "../../routing/visit.ts";
 import { type Call, callOf } from "../../routing/world.ts";
-import { findGroups } from "./surveys.ts";
 
 export const clusterOutput = z
   .object({
@@ -30,7 +29,7 @@ export const clusterOutput = z
       .int()
       .optional()
       .describe(
-        "Only if it has several: how many Raft groups share its logs. The list of clusters counts splits too, the other answers only the groups of the bootstrap.",
+        "Only if it began with several: the number of its first Raft groups. Its status shows the present groups.",
       ),
     erased_at: z
       .int()
@@ -126,8 +125,6 @@ const clustersOutput = z
 /** `GET /v1/clusters`. */
 export const listClusters = route({
   summary: "List clusters",
-  description:
-    "To count the groups, it asks up to 300 nodes, and wakes none. A count can be too low if there are more nodes, or if a whole group does not answer.",
   allows: "admin",
   query: queryWith({
     deleted: z
@@ -145,13 +142,9 @@ export const listClusters = route({
     );
     if (isDeleted)
       return c.json({ clusters: asked.map(({ cluster, eraseAt }) => outputOf(cluster, eraseAt)) });
-    const clusters = [mainCluster(c.env), ...asked.map(({ cluster }) => cluster)];
-    await findGroups({ api, call }, clusters);
-    const counted = (cluster: Cluster) => ({
-      ...cluster,
-      groups: api.roster.groups(cluster)?.length ?? cluster.groups,
-    });
-    return c.json({ clusters: clusters.map((cluster) => outputOf(counted(cluster))) });
+    // The catalogue is in `main`, so a node of `main` has just told the true number of its first groups.
+    const clusters = [api.roster.exact(mainCluster(c.env)), ...asked.map(({ cluster }) => cluster)];
+    return c.json({ clusters: clusters.map((cluster) => outputOf(cluster)) });
   },
 });
 

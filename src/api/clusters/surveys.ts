@@ -1,8 +1,9 @@
+import { Problem } from "../../http/problem.ts";
 import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
 import { isMember } from "../../raft/configuration.ts";
 import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
 import { type Cluster, groupsOf } from "../../routing/cluster.ts";
-import { inEachGroup, inGroup, leftMs, type Visit } from "../../routing/visit.ts";
+import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 
 /** A group, and what its nodes report. */
 export interface Surveyed {
@@ -14,8 +15,6 @@ export interface Surveyed {
 const birth = { asksMax: 4, pauseMs: 200 };
 /** A survey asks again only if the nodes then have this long to answer, ms. */
 const answerMs = 1_000;
-/** The most nodes that `findGroups` sets out to ask. They may name others, and a Worker may make only 1,000 calls. */
-const askedMax = 300;
 
 /** Asks the members of the visit's group, and learns the groups from each answer at once. Then it calls `heard`. */
 function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: () => void): Promise<Survey> {
@@ -80,13 +79,14 @@ export async function surveyGroups(at: Visit): Promise<readonly [Surveyed, ...Su
 }
 
 /**
- * As `inGroup`, but it needs no leader to find a group that exists. A group that was split off needs one node of each ancestor, and
- * a configured group needs no node of another group.
+ * A visit to the group with this id. It needs no leader to find a group that exists. A group that was split off needs one node of
+ * each ancestor, and a configured group needs no node of another group. Throws the problems `group-not-found` and `no-leader`.
  */
 export async function reachGroup(at: Visit, id: string): Promise<Visit> {
   if (id === "0") return at;
   await countGroups(at);
   const slot = firstSlotOf(`~${id}`);
+  // The nearest known group before it is an ancestor, or has the slots that it would have.
   const nearest = () => groupsKnown(at).findLast(({ name }) => firstSlotOf(name) <= slot) ?? at.cluster;
   for (;;) {
     const cluster = nearest();
@@ -94,8 +94,12 @@ export async function reachGroup(at: Visit, id: string): Promise<Visit> {
     const isNearer = (): boolean => nearest().name !== cluster.name;
     await askUntil({ ...at, cluster }, isNearer);
     // The nodes that answered may lag. Only a leader can tell that there is no such group.
-    if (!isNearer()) return inGroup(at, id);
+    if (!isNearer()) await askGroup({ ...at, cluster }, { kind: "ends", names: [] }, newest);
+    if (!isNearer()) break;
   }
+  const ids = groupsKnown(at).map(({ name }) => groupIdOf(name));
+  const detail = `The cluster ${at.cluster.name} has no group ${id}, only: ${ids.join(", ")}.`;
+  throw new Problem("group-not-found", detail);
 }
 
 /** The groups of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
@@ -112,14 +116,4 @@ function askUntil(at: Visit, isEnough: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     askMembers(at, leftMs(at) / 2, () => isEnough() && resolve()).then(() => resolve(), reject);
   });
-}
-
-/** Learns the groups of these clusters, as far as their nodes answer soon and the calls of one request allow. It wakes no node. */
-export async function findGroups(at: Omit<Visit, "cluster">, clusters: readonly Cluster[]): Promise<void> {
-  let asked = 0;
-  const ask = async (group: Visit): Promise<void> => {
-    asked += group.cluster.members.length;
-    if (asked <= askedMax && leftMs(at) > 0) await askMembers(group, Math.min(answerMs, leftMs(at)));
-  };
-  await Promise.all(clusters.map((cluster) => inEachGroup({ ...at, cluster }, ask)));
 }

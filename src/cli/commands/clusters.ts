@@ -32,7 +32,12 @@ export const clusters = group("List, create and delete clusters. Each has its ow
       ]);
       await answer(clusters, () =>
         table(
-          ["name", "regions at first", ...(hasGroups ? ["groups"] : []), ...(deleted ? ["erased at"] : [])],
+          [
+            "name",
+            "regions at first",
+            ...(hasGroups ? ["groups at first"] : []),
+            ...(deleted ? ["erased at"] : []),
+          ],
           rows,
         ),
       );

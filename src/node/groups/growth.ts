@@ -41,7 +41,9 @@ export class Growth {
   readonly #parts: NodeParts;
   readonly #options: SplitOptions;
   readonly #limit: StorageLimit;
-  #writes: Halves = [0, 0];
+  /** The writes of the present window. They are told apart by their halves only if the window before was over the mark. */
+  #writes = 0;
+  #halves: Halves = [0, 0];
   /** When the present window began, on the clock of consensus. */
   #windowAt: number;
   /** How many windows in a row were over the mark, and how many of the last ones were even too. */
@@ -82,10 +84,11 @@ export class Growth {
     return isUneven ? { mark, reason: "uneven" } : null;
   }
 
-  /** Counts writes to a log. `read` gives its life, and is called only if groups split by themselves. */
+  /** Counts writes to a log. `read` gives its life, and is called only while the load is over its mark. */
   wrote(count: number, read: () => Pick<Life, "name" | "state"> | null): void {
-    const life = this.#options.groupsMax > 1 ? read() : null;
-    if (life !== null) this.#writes[this.#halfOf(life)] += count;
+    this.#writes += count;
+    const life = this.#hotWindows > 0 ? read() : null;
+    if (life !== null) this.#halves[this.#halfOf(life)] += count;
   }
 
   /** Called with the chores. Returns whether the group should split now. */
@@ -130,11 +133,13 @@ export class Growth {
     const now = this.#parts.now();
     const ms = now - this.#windowAt;
     if (ms < this.#options.afterMs / windows) return;
-    const [lower, upper] = this.#writes;
-    const isHot = ((lower + upper) * 1_000) / ms > this.#options.writesPerSecond;
+    const isHot = (this.#writes * 1_000) / ms > this.#options.writesPerSecond;
+    // The halves of the first hot window are not known, so only the later ones decide.
+    const mayBeEven = this.#hotWindows === 0 || isEven(this.#halves);
     this.#hotWindows = isHot ? this.#hotWindows + 1 : 0;
-    this.#evenWindows = isHot && isEven(this.#writes) ? this.#evenWindows + 1 : 0;
-    this.#writes = [0, 0];
+    this.#evenWindows = isHot && mayBeEven ? this.#evenWindows + 1 : 0;
+    this.#writes = 0;
+    this.#halves = [0, 0];
     this.#windowAt = now;
   }
 

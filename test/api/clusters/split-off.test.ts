@@ -30,7 +30,6 @@ test("a new isolate finds the groups of all generations, in their own regions", 
   const api = await afterSplits();
   expect((await api.send("GET", cluster)).json.groups).toMatchObject(["0", "8", "c"].map((id) => ({ id })));
   expect(api.nodes.touched.get("main~c/1")).toBe("oc");
-  expect((await api.sibling().send("GET", "/v1/clusters")).json.clusters[0].groups).toBe(3);
   expect((await api.sibling().send("GET", "/metrics")).text).toContain('timberline_groups{cluster="main"} 3');
   stop(api, "main~c", 1, 2);
   expect(await api.sibling().send("GET", "/readyz")).toMatchObject(problem(503, "no-leader"));
@@ -108,12 +107,13 @@ test("the status and the metrics say why an overloaded group does not split", as
   );
 });
 
-test("the list of very many clusters stays within the bound on calls", async () => {
-  const api = new Harness();
-  for (let at = 0; at < 25; at += 1) await api.sendJson("PUT", `/v1/clusters/c${at}`, { groups: 16 });
-  const status = vi.spyOn(api.nodes, "status");
-  expect((await api.sibling().send("GET", "/v1/clusters")).json.clusters.at(-1).groups).toBe(16);
-  expect(status.mock.calls.length).toBeLessThanOrEqual(300);
+test("the list of clusters tells their first groups, and asks only for the catalogue", async () => {
+  const api = await afterSplits();
+  await api.sendJson("PUT", "/v1/clusters/eu", { groups: 16 });
+  api.nodes.touched.clear();
+  const { clusters } = (await api.sibling().send("GET", "/v1/clusters")).json;
+  expect(clusters.map(({ groups }: { groups?: number }) => groups)).toEqual([undefined, 16]);
+  expect([...api.nodes.touched.keys()]).toEqual(["main/1"]);
 });
 
 test("a split in doubt is cancelled only by a request that accepts the loss", async () => {
