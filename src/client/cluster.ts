@@ -175,15 +175,20 @@ export class Cluster {
    * Makes the only survivor of a lost majority continue alone. **This loses all records that the survivor does not have.** The
    * other members stop permanently if they come back. Read "When a majority is lost" in docs/guides/incidents.md first.
    * @param survivor the member's number
-   * @param options `lost`: all other members; and `acceptDataLoss: true`
+   * @param options `lost`: all other members; and `acceptDataLoss: true`. A node that is not a member any more also needs
+   *   `acceptUnknownSplits: true`. If it has missed a split, it then removes the new group's records from the archive.
    * @example await cluster.recover(1, { lost: [2, 3], acceptDataLoss: true });
    */
   recover(
     survivor: number,
-    options: InGroup & { readonly lost: readonly number[]; readonly acceptDataLoss: true },
+    options: InGroup & {
+      readonly lost: readonly number[];
+      readonly acceptDataLoss: true;
+      readonly acceptUnknownSplits?: boolean;
+    },
   ): Promise<Recovered> {
-    const { lost, acceptDataLoss, group, signal } = options;
-    const json = { lost, accept_data_loss: acceptDataLoss };
+    const { lost, acceptDataLoss, acceptUnknownSplits, group, signal } = options;
+    const json = { lost, accept_data_loss: acceptDataLoss, accept_unknown_splits: acceptUnknownSplits };
     const path = `${this.#path}/members/${survivor}/recover`;
     return this.#connection.ask("POST", path, { query: { group }, json, signal });
   }

@@ -205,6 +205,18 @@ export const clusterProblems = {
     description:
       "Its leader was lost while it sent the snapshot, and half of a snapshot can't be read. Use another survivor. Nothing happened.",
   },
+  "recovery-misses-split": {
+    status: 409,
+    title: "The node does not know a split of its group",
+    description:
+      "The group has split, and the node's log ends before that. Alone, it would take the new group's logs for its own, and remove their records from the archive. Use another survivor. If there is none, restore a backup into a new cluster. Nothing happened.",
+  },
+  "recovery-not-member": {
+    status: 409,
+    title: "The node is not a member",
+    description:
+      "The node was removed or given up, or it is new and has not caught up. So its group may have split without its knowledge. Use a member. If none is left, and you are sure that the node has missed no split, add `accept_unknown_splits`. Nothing happened.",
+  },
   "stale-configuration": {
     status: 412,
     title: "The configuration in force is not the expected one",

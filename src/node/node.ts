@@ -259,9 +259,12 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
     counters: { alarms, calls, rows },
   };
   const overload = member?.growth.overload ?? null;
-  if (member === null || (overload === null && member.splits.all.length === 0)) return status;
+  const isRemoved = state?.isRemoved === true;
+  if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
+  const { cuts, all } = member.splits;
   const split = member.splitter.status;
-  return { ...status, cuts: member.splits.cuts, ...(split && { split }), ...(overload && { overload }) };
+  const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
+  return { ...status, cuts, plans: all.map(({ at }) => at), ...rare };
 }
 
 /** Only a leader knows the state of its peers. */

@@ -34,6 +34,10 @@ export interface Status {
   readonly counters: Counters;
   /** The committed splits that the node knows. Absent: none. */
   readonly cuts?: readonly Cut[];
+  /** The first slots of all splits in the node's log, at any step, committed or not. Absent: none. */
+  readonly plans?: readonly number[];
+  /** A member has told the node that it was removed, or given up. Its own configuration may not show that. */
+  readonly isRemoved?: true;
   /** Absent: no split is under way. */
   readonly split?: SplitStatus;
   /** Only a leader reports it. Absent: the group is over no mark, or will split. */

@@ -175,6 +175,61 @@ describe("after a committed split is cancelled", () => {
   });
 });
 
+describe("a forced recovery at a node that was removed", () => {
+  const recoverThird = (isolate: Harness, more = {}) => {
+    const body = { lost: [1, 2], accept_data_loss: true, ...more };
+    return isolate.sendJson("POST", "/v1/clusters/main/members/3/recover", body);
+  };
+  const anyway = { accept_unknown_splits: true };
+
+  function removeThird(): void {
+    const change = { add: [], remove: [3], expectedIndex: null };
+    expect(nodes.fleet.ask("main/1", { kind: "members", change })).toMatchObject({ kind: "members" });
+    nodes.fleet.pass(100);
+  }
+
+  /** Node 3 is back, and has heard no leader for long. */
+  function loseOthers(): void {
+    nodes.down.delete("main/3");
+    nodes.loseMajority();
+  }
+
+  test("is refused if the Worker knows of a later split, whatever the operator accepts", async () => {
+    nodes.down.add("main/3");
+    removeThird();
+    await splitInSight();
+    loseOthers();
+    const detail = expect.stringContaining("group 8");
+    expect(await recoverThird(api, anyway)).toMatchObject(problem(409, "recovery-misses-split", { detail }));
+    expect(nodes.fleet.node("main/3").configuration?.forced).toBeNull();
+  });
+
+  test.each(["beginSplit", "split"] as const)("is refused if only another node knows: %s", async (step) => {
+    removeThird();
+    nodes[step]();
+    expect(await recoverThird(nodes.isolate(), anyway)).toMatchObject(problem(409, "recovery-misses-split"));
+  });
+
+  test("is refused if only another node knows of the removal", async () => {
+    nodes.down.add("main/3");
+    removeThird();
+    nodes.down.delete("main/3");
+    expect(await recoverThird(nodes.isolate())).toMatchObject(problem(409, "recovery-not-member"));
+  });
+
+  test.each(["its log", "a member"])("needs the operator's word if %s has told it", async (teller) => {
+    if (teller === "a member") nodes.down.add("main/3");
+    removeThird();
+    nodes.down.delete("main/3");
+    nodes.fleet.ask("main/3", { kind: "read-index" });
+    nodes.fleet.pass(3_000);
+    loseOthers();
+    expect(await recoverThird(nodes.isolate())).toMatchObject(problem(409, "recovery-not-member"));
+    expect((await recoverThird(nodes.isolate(), anyway)).status).toBe(200);
+    expect(await dataOf(low)).toEqual([low]);
+  });
+});
+
 describe("a tenant", () => {
   const path = "/v1/clusters/main/tenants/log-";
   const limit = (logs: number) => api.sendJson("PUT", `${path}/limits`, { logs });

@@ -1,15 +1,17 @@
 import { groupQuery, nodeId, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
-import { membersOf } from "../../raft/configuration.ts";
+import { firstSlotOf, groupIdAt } from "../../log/slot.ts";
+import { isMember, membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { limitReached, withLimit } from "../../routing/attempts.ts";
-import { leaveSigns, survey } from "../../routing/bootstrap.ts";
+import { leaveSigns, type Survey, survey } from "../../routing/bootstrap.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { Failure, NodeAddress, RecoverRefused } from "../../transport/protocol.ts";
+import type { Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { copyShared } from "./shared-logs.ts";
 import { reachGroup } from "./surveys.ts";
@@ -25,6 +27,12 @@ const recoveryInput = z
     accept_data_loss: z
       .literal(true)
       .describe("Acknowledged entries that this node does not hold are lost for good."),
+    accept_unknown_splits: z
+      .boolean()
+      .default(false)
+      .describe(
+        "Needed for a node that is not a member. If its group has split since it was one, it takes the new group's logs for its own, and removes their records from the archive.",
+      ),
   })
   .openapi("RecoveryInput", { example: { lost: [2, 3], accept_data_loss: true } });
 
@@ -53,6 +61,8 @@ export const recoverMember = route({
     "recovery-has-leader",
     "recovery-members-differ",
     "recovery-half-snapshot",
+    "recovery-misses-split",
+    "recovery-not-member",
   ],
   params: z.object({ id: nodeId }),
   query: queryWith(groupQuery),
@@ -65,7 +75,10 @@ export const recoverMember = route({
   },
   async handle({ c, api, params, query, body, visit }) {
     const at = await reachGroup(await visit(), query.group);
-    const node = await findNode(at, params.id);
+    const { survivor, seen } = await findNode(at, params.id);
+    assertKnowsSplits(at, survivor, seen);
+    if (!body.accept_unknown_splits) assertMember(survivor, seen);
+    const node = { cluster: at.cluster.name, id: params.id, region: survivor.identity.region };
     const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
     if (answer.kind === "failure") throw failureProblem(node, answer);
     if (answer.kind === "recover-refused") throw refusalProblem(answer);
@@ -76,20 +89,49 @@ export const recoverMember = route({
 });
 
 /**
- * Finds a node's address by asking the nodes that can be reached. A node with an unknown number is not called, because the call
- * would create its object in the wrong region.
+ * Finds a node by asking the nodes that can be reached, and learns their splits. A node with an unknown number is not called, because
+ * the call would create its object in the wrong region.
  */
-async function findNode(at: Visit, id: NodeId): Promise<NodeAddress> {
+async function findNode(
+  at: Visit,
+  id: NodeId,
+): Promise<{ readonly survivor: Status; readonly seen: Survey }> {
   const { api, call, cluster } = at;
   const known = [...api.roster.present(cluster).members, ...cluster.members];
   // Only half of the time: lost nodes may not answer until the timeout.
-  const { found, limit } = await survey(call.nodes, known, leftMs(at) / 2);
+  const seen = await survey(call.nodes, known, leftMs(at) / 2);
+  for (const { identity, cuts } of seen.statuses) api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
   // Nodes that are silent because of a limit of the account are not lost.
-  if (limit !== undefined) throw limitReached(limit);
-  const status = found.get(id) ?? "absent";
-  if (status === "absent") throw nodeNotFound(cluster.name, id);
-  if (status === "unreachable") throw new Problem("unavailable", `Node ${id} did not answer in time.`);
-  return { cluster: cluster.name, id, region: status.identity.region };
+  if (seen.limit !== undefined) throw limitReached(seen.limit);
+  const survivor = seen.found.get(id) ?? "absent";
+  if (survivor === "absent") throw nodeNotFound(cluster.name, id);
+  if (survivor === "unreachable") throw new Problem("unavailable", `Node ${id} did not answer in time.`);
+  return { survivor, seen };
+}
+
+/**
+ * Throws if this isolate or another node knows of a split whose plan the survivor lacks. The survivor would serve the new group's
+ * slots, and remove its volumes as orphans. The plan is enough: with it, the survivor asks the new nodes (decision 25).
+ */
+function assertKnowsSplits({ api, cluster }: Visit, { identity, plans = [] }: Status, seen: Survey): void {
+  // The group's slots end where the next group begins. If a split made that border, it is in this group's log.
+  const next = api.roster.groups(cluster)?.find(({ name }) => firstSlotOf(name) > firstSlotOf(cluster.name));
+  const founded = seen.statuses.flatMap(({ split }) => (split?.step === "founding" ? split.at : []));
+  const borders = next?.isSplitOff ? [firstSlotOf(next.name), ...founded] : founded;
+  const missed = borders.find((slot) => !plans.includes(slot));
+  if (missed === undefined) return;
+  const detail = `Node ${identity.id} does not know that group ${groupIdAt(missed)} has split off. Choose a node with a newer log.`;
+  throw new Problem("recovery-misses-split", detail);
+}
+
+/**
+ * Throws if the survivor or another node knows that the survivor is not a member. A split waits only until the members hold its
+ * plan. The Worker can't look for a new group instead: the call would create its objects, maybe in the wrong regions.
+ */
+function assertMember({ identity: { id }, configuration, isRemoved }: Status, seen: Survey): void {
+  if (!isRemoved && isMember(configuration, id) && isMember(seen.configuration ?? configuration, id)) return;
+  const detail = `Node ${id} was removed, or has not caught up since it was added. So it may have missed a split. Choose a member.`;
+  throw new Problem("recovery-not-member", detail);
 }
 
 function refusalProblem(refused: RecoverRefused): Problem {

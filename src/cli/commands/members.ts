@@ -191,9 +191,13 @@ export const recover = command({
   takes: {
     node: argument("[node]", "the survivor; without it the one with the newest log", whole(1)),
     confirm: option("--confirm <CLUSTER>", "the cluster's name, instead of typing it"),
+    acceptUnknownSplits: option(
+      "--accept-unknown-splits",
+      "even if the node was removed; if it has missed a split, the new group loses its archive",
+    ),
     group: groupOption,
   },
-  async run({ node, confirm, group }) {
+  async run({ node, confirm, acceptUnknownSplits, group }) {
     const cluster = connect().timberline.cluster();
     const status = await statusOf(cluster, group);
     assertOneGroup(status);
@@ -213,7 +217,12 @@ export const recover = command({
     if (status.group !== undefined) say(groupWarning);
     if (status.split !== undefined && status.split.step !== "clearing") say(splitWarning(status.split.into));
     await confirmByName(status.name, confirm);
-    const recovered = await cluster.recover(survivor.id, { lost, acceptDataLoss: true, group });
+    const recovered = await cluster.recover(survivor.id, {
+      lost,
+      acceptDataLoss: true,
+      acceptUnknownSplits,
+      group,
+    });
     const where = status.group === undefined ? "" : ` --group ${status.group}`;
     const text = `Node ${survivor.id} goes on alone, and no node may fail. Add others now: \`timberline members add REGION REGION${where}\`.`;
     await answer(recovered, () => text);

@@ -185,7 +185,9 @@ describe("a recovery is refused, and nothing happens,", () => {
 
   test("for one that has lost its storage, or was removed", async () => {
     await change({ remove: [1] });
-    expect(await recover(1, { lost: [2, 3], ...accepted })).toMatchObject(problem(404, "node-not-found"));
+    expect(await recover(1, { lost: [2, 3], ...accepted })).toMatchObject(
+      problem(409, "recovery-not-member"),
+    );
     lose(1, 2);
     api.nodes.loseStorage("main/3");
     expect(await recover(3, { lost: [2], ...accepted })).toMatchObject(problem(404, "node-not-found"));
