@@ -2,6 +2,7 @@ import crc32c from "crc-32/crc32c.js";
 import type { Identity } from "../raft/configuration.ts";
 import { ALIASES_LOG, systemLogs } from "./limits.ts";
 import { pack, toNatural, unpack } from "./packed.ts";
+import type { DocumentCommand } from "./types.ts";
 import type { Life, LogView } from "./view.ts";
 
 /** The number of slots. Each log has a slot, so that Raft groups can divide a cluster's logs by ranges of slots (decision 23). */
@@ -104,8 +105,10 @@ export function firstSlotsOf({ cluster, groups = 1 }: Pick<Identity, "cluster" |
   return { from, until: from - (from % share) + share };
 }
 
-/** The value of an alias: a document in `ALIASES_LOG`, whose key is the name of a log. */
-export const encodeAlias = (slot: number): Uint8Array => pack([slot]);
+/** The command that lets a name lead to a slot. An alias is a document whose key is that name. */
+export function aliasCommand(name: string, slot: number): DocumentCommand {
+  return { kind: "document", name: ALIASES_LOG, key: name, value: pack([slot]), expectedVersion: null };
+}
 
 /** The slot at which the logs of a name are, if that is not the name's own slot; else null. Throws `CodecError`. */
 export function aliasOf(name: string, view: LogView): number | null {

@@ -1,7 +1,7 @@
 import { nullIfProblem, Problem } from "../http/problem.ts";
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../log/outcome.ts";
-import { clusterNameOf, encodeAlias, firstSlotOf, groupsMax, slotOf, slotOfLife } from "../log/slot.ts";
+import { aliasCommand, clusterNameOf, firstSlotOf, groupsMax, slotOf, slotOfLife } from "../log/slot.ts";
 import { createCommand, sourceOf } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
@@ -188,9 +188,8 @@ export class Groups {
     if (home === this.#groupAt(cluster, slot)) return null;
     // The log of the aliases counts towards no tenant's limits, and its creation overtakes no command.
     await this.#router.command({ ...call, carried: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
-    const alias = { name: ALIASES_LOG, key: name, value: encodeAlias(slot), expectedVersion: null };
     try {
-      const refusal = refusalIn(await this.#router.command(call, home, { kind: "document", ...alias }));
+      const refusal = refusalIn(await this.#router.command(call, home, aliasCommand(name, slot)));
       if (refusal === null) this.learn(cluster, name, slot);
       return refusal?.reason === "moved" || refusal?.reason === "name-taken" ? null : refusal;
     } catch (error) {
@@ -219,7 +218,7 @@ const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Ref
 });
 
 /** The group that has a slot. */
-function groupAt(groups: readonly Cluster[], slot: number): Cluster {
+export function groupAt(groups: readonly Cluster[], slot: number): Cluster {
   const group = groups.findLast(({ name }) => firstSlotOf(name) <= slot);
   if (group === undefined) throw new Error(`no group has the slot ${slot}`);
   return group;

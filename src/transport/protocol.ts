@@ -187,6 +187,8 @@ export interface LogsQuery extends Listing {
   readonly contains: string;
   /** Only the newest forks of the log with this name; null: all logs. */
   readonly forksOf: string | null;
+  /** Only logs whose names have a slot of another group. */
+  readonly onlyGuests?: true;
 }
 
 /** The documents of a log, in the order of their keys. */

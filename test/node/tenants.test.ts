@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { encodeLimits, ITEM_BYTES, type Limits, noLimits } from "../../src/log/documents.ts";
 import { ALIASES_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
-import { encodeAlias } from "../../src/log/slot.ts";
+import { aliasCommand } from "../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
@@ -419,10 +419,7 @@ describe("many forks at the end of a long chain", () => {
 });
 
 describe("an alias", () => {
-  const alias = (key: string): Command => ({
-    ...{ kind: "document", name: ALIASES_LOG, key },
-    ...{ value: encodeAlias(0x8000), expectedVersion: null },
-  });
+  const alias = (name: string): Command => aliasCommand(name, 0x8000);
 
   it("counts towards the bytes of the tenant whose prefix its name has, and is refused at the limit", () => {
     const node = new Shared();

@@ -1,4 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { ALIASES_LOG } from "../../src/log/limits.ts";
+import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
@@ -172,6 +174,48 @@ describe("after a committed split is cancelled", () => {
     const reply = { answer, members: null, groups: undefined };
     vi.spyOn(nodes, "ask").mockResolvedValueOnce(reply);
     expect((await api.read(high)).status).toBe(200);
+  });
+});
+
+describe("a fork whose alias the survivor of a forced recovery lacks", () => {
+  beforeEach(async () => {
+    nodes.split();
+    nodes.split("main~8");
+    nodes.fleet.pass(100);
+    nodes.down.add("main/3");
+    expect((await fork(otherLow, high)).status).toBe(201);
+    await api.appendRecords(otherLow, { data: "own" });
+    nodes.down.add("main/1").add("main/2").delete("main/3");
+    nodes.loseMajority();
+    api = nodes.isolate();
+  });
+
+  test("is found again, even if its source is deleted", async () => {
+    await api.read(high);
+    expect((await api.send("DELETE", `/v1/logs/${high}`)).status).toBe(204);
+    api = nodes.isolate();
+    expect((await recover()).status).toBe(200);
+    expect(await dataOf(otherLow)).toEqual([high, "own"]);
+    const aliases = { kind: "documents", name: ALIASES_LOG, prefix: "", after: null, limit: 9 } as const;
+    expect(nodes.query("main/3", aliases)).toMatchObject({ result: { documents: [{ key: otherLow }] } });
+  });
+
+  test("is found again once its own group is recovered too", async () => {
+    nodes.loseMajority("main~c");
+    expect((await recover()).status).toBe(200);
+    expect(console.error).toHaveBeenCalledWith(expect.stringContaining("forks in main~c"), expect.anything());
+    expect(await nodes.isolate().read(otherLow)).toMatchObject(problem(404, "log-not-found"));
+    expect((await recover("c")).status).toBe(200);
+    expect(await dataOf(otherLow)).toEqual([high, "own"]);
+  });
+
+  test("is found again behind more forks than one answer has", async () => {
+    const source = { sourceName: high, anchor: null, subOffset: 0, at: null };
+    const commands = Array.from({ length: 250 }, (_, at) => createCommand(`a-${at}`, { fork: source }));
+    nodes.fleet.ask("main~c/1", { kind: "commands", commands, slot: slotOf(high) });
+    expect((await recover()).status).toBe(200);
+    expect(await dataOf(otherLow)).toEqual([high, "own"]);
+    expect(await dataOf(namesIn(0, "a-")[0] ?? "")).toEqual([high]);
   });
 });
 

@@ -13,6 +13,7 @@ import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { Failure, NodeAddress, RecoverRefused } from "../../transport/protocol.ts";
 import type { Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { guestsElsewhere, restoreAliases } from "./lost-aliases.ts";
 import { copyShared } from "./shared-logs.ts";
 import { reachGroup } from "./surveys.ts";
 
@@ -79,11 +80,15 @@ export const recoverMember = route({
     assertKnowsSplits(at, survivor, seen);
     if (!body.accept_unknown_splits) assertMember(survivor, seen);
     const node = { cluster: at.cluster.name, id: params.id, region: survivor.identity.region };
+    const guests = await guestsElsewhere(at);
     const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
     if (answer.kind === "failure") throw failureProblem(node, answer);
     if (answer.kind === "recover-refused") throw refusalProblem(answer);
-    await leaveSigns(at.call.nodes, at.api.roster.exact(at.cluster), answer);
-    await copyShared(at);
+    await Promise.all([
+      restoreAliases(at, guests),
+      leaveSigns(at.call.nodes, at.api.roster.exact(at.cluster), answer),
+      copyShared(at),
+    ]);
     return c.json({ configuration: configurationOf(answer) });
   },
 });

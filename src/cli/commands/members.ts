@@ -214,7 +214,6 @@ export const recover = command({
         `Node ${survivor.id} (${survivor.region}) would go on alone. Given up for good: nodes ${lost.join(", ")}.`,
       ),
     );
-    if (status.group !== undefined) say(groupWarning);
     if (status.split !== undefined && status.split.step !== "clearing") say(splitWarning(status.split.into));
     await confirmByName(status.name, confirm);
     const recovered = await cluster.recover(survivor.id, {
@@ -228,9 +227,6 @@ export const recover = command({
     await answer(recovered, () => text);
   },
 });
-
-const groupWarning =
-  "This group may also lose what it knows of new forks in other groups, of subscriptions, and of tenants' limits. Stop your writers until you have repaired that: see docs/explanation/scaling.md.";
 
 const splitWarning = (into: string): string =>
   `The split into group ${into} will be in doubt: the logs that were to move wait until the nodes of that group answer. \`timberline status\` shows it, and what to do.`;

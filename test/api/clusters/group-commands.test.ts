@@ -35,7 +35,6 @@ test("the command line names the group with trouble, and recovers only a group t
   expect(await recover()).toMatchObject({ code: 2, stderr: expect.stringContaining("--group: 0, 4, 8, c") });
   const recovered = await recover("--group", "8");
   expect(recovered.stdout).toContain("members add REGION REGION --group 8");
-  expect(recovered.stderr).toContain("Stop your writers");
   const groups = (await program.run("groups", "--json")).stdout.trimEnd().split("\n");
   expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, 2, 1].map((leader) => ({ leader })));
 });
