@@ -2,11 +2,15 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { Store } from "../../examples/projects/key-value/store.ts";
 import { Timberline } from "../../src/client/index.ts";
-import { crashLeader } from "../../src/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
+import { crashLeaderOf } from "./crash.ts";
 
 const entryPoint = fileURLToPath(new URL("../../examples/projects/key-value/worker.ts", import.meta.url));
-const cluster = useCluster({ entryPoint });
+/** With two groups, the commands and the snapshots of most of these stores have different leaders. */
+const groups = 2;
+const cluster = useCluster({ entryPoint, vars: { GROUPS: String(groups) } });
+
+const crashLeader = (store: string) => crashLeaderOf(cluster.url, `${store}/commands`, groups);
 
 /** An instance with a memory of its own, as another process or isolate has. */
 const instance = (name: string) => new Store(new Timberline({ url: cluster.url }), name);
@@ -20,7 +24,7 @@ test("two instances agree, though the leader crashes while both write", async ()
   const writes = stores.flatMap((store, i) =>
     Array.from({ length: 20 }, (_, n) => store.set(`key-${n % 10}`, `${i}-${n}`)),
   );
-  await Promise.all([crashLeader(cluster.url), ...writes]);
+  await Promise.all([crashLeader("agree"), ...writes]);
   const [one, other] = await Promise.all(stores.map((store) => store.list()));
   expect(one?.revision).toBe(40);
   expect(one?.entries).toHaveLength(10);
@@ -41,7 +45,7 @@ test("of many instances that change the same revision of a key, one wins, though
   const before = (await instance("race").set("owner", "nobody")) ?? 0;
   const stores = Array.from({ length: 8 }, () => instance("race"));
   const racing = stores.map((store, i) => store.set("owner", String(i), before));
-  const [, ...revisions] = await Promise.all([crashLeader(cluster.url), ...racing]);
+  const [, ...revisions] = await Promise.all([crashLeader("race"), ...racing]);
   const winners = revisions.flatMap((revision, i) =>
     revision === null ? [] : [{ key: "owner", value: String(i), revision }],
   );
@@ -56,7 +60,7 @@ test("a watch misses nothing and doubles nothing while the leader crashes", asyn
     for await (const { value } of instance("watch").watch(0)) if (seen.push(value) === 41) return;
   })();
   for (let i = 1; i <= 40; i += 1) {
-    if (i === 20) await crashLeader(cluster.url);
+    if (i === 20) await crashLeader("watch");
     await store.set("n", String(i));
   }
   await watching;

@@ -86,6 +86,22 @@ describe("a request that meets a split", () => {
   });
 });
 
+test("after a split, the leader of each group follows its own writers", async () => {
+  nodes.split();
+  const writers = [
+    [low, { latitude: "39", longitude: "-77.5" }],
+    [high, { latitude: "50.1", longitude: "4.4" }],
+  ] as const;
+  const leaders = async () =>
+    (await api.send("GET", "/v1/clusters/main")).json.groups.map(({ leader }: { leader: number }) => leader);
+  expect(await leaders()).toEqual([1, 1]);
+  for (let ms = 0; ms < 8_000; ms += 100) {
+    for (const [log, cf] of writers) await api.send("POST", `/v1/logs/${log}/records`, { body: "x", cf });
+    nodes.fleet.pass(100);
+  }
+  expect(await leaders()).toEqual([2, 3]);
+});
+
 describe("a fork", () => {
   const isAlias = isCommand("document");
 

@@ -1,0 +1,10 @@
+import { currentLeader, untilServed } from "../../src/local/requests.ts";
+import { groupIdAt, SLOTS, slotOf } from "../../src/log/slot.ts";
+
+/** Crashes the leader that has a log, in a local cluster that began with this many groups. */
+export async function crashLeaderOf(url: string, log: string, groups: number): Promise<void> {
+  const slot = slotOf(log);
+  const query = `?group=${groupIdAt(slot - (slot % (SLOTS / groups)))}`;
+  const { leader } = await currentLeader(url, {}, query);
+  await untilServed(new URL(`/v1/local/nodes/${leader}/abort${query}`, url), { method: "POST" });
+}
