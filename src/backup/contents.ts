@@ -12,16 +12,9 @@ import {
   type Seq,
   toSeq,
 } from "../log/types.ts";
+import { BackupError } from "./frames.ts";
 import { isLate, type Moment } from "./moment.ts";
-import {
-  BackupError,
-  type End,
-  type Head,
-  type LogRow,
-  logRowsOf,
-  type Part,
-  type WholeGroup,
-} from "./parts.ts";
+import { type End, type Head, type LogRow, logRowsOf, type Part, type WholeGroup } from "./parts.ts";
 
 /** A log as it is found in a backup. */
 export interface FoundLog {

@@ -3,15 +3,8 @@ import { isProblem, isRefusal, TimberlineError } from "../client/errors.ts";
 import { failureIn, unreachable } from "../client/failure.ts";
 import { backoffMs, pause } from "../client/pause.ts";
 import { groupIdAt } from "../log/slot.ts";
-import {
-  BackupError,
-  continues,
-  decodePart,
-  framesOf,
-  type Part,
-  type Position,
-  type WholeGroup,
-} from "./parts.ts";
+import { BackupError, framesOf } from "./frames.ts";
+import { continues, decodePart, type Part, type Position, type WholeGroup } from "./parts.ts";
 
 /** How long an answer may be silent before it counts as cut off, ms. */
 const silenceMs = 30_000;

@@ -1,4 +1,3 @@
-import crc32c from "crc-32/crc32c.js";
 import { decodeLogEntry } from "../log/entry-codec.ts";
 import { CodecError, pack, toList, toNatural, toRaftIndex, toText, unpack } from "../log/packed.ts";
 import { clusterNameOf, groupNameAt, SLOTS, type Slots } from "../log/slot.ts";
@@ -6,6 +5,7 @@ import type { LogEntry, LogId } from "../log/types.ts";
 import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { fromEntry, toEntry } from "../transport/message-codec.ts";
+import { BackupError, frame, framesOf } from "./frames.ts";
 
 /** The version of the file's form. Raise it when an older reader can't read the file any more. */
 const backupVersion = 1;
@@ -70,23 +70,6 @@ export interface End {
 export interface WholeGroup {
   readonly head: Head;
   readonly end: End;
-}
-
-/**
- * What is wrong with a backup. `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it
- * is not a backup. `newer`: a later version wrote it. `other`: it continues another backup.
- */
-type Fault = "cut" | "damaged" | "foreign" | "newer" | "other";
-
-/** A backup can't be downloaded or read to its end. */
-export class BackupError extends Error {
-  override readonly name = "BackupError";
-  readonly fault: Fault;
-
-  constructor(fault: Fault, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.fault = fault;
-  }
 }
 
 /** Encodes a part, for `partsOf` to read. */
@@ -287,88 +270,5 @@ function toLogRow({ index, data }: Entry): LogRow {
     throw new BackupError("newer", "It has entries of a newer version of Timberline: use that one.", {
       cause,
     });
-  }
-}
-
-/** The payload's length and a checksum, 4 bytes each, big-endian. */
-const headBytes = 8;
-
-/** The largest payload, bytes. No part is this large. The limit keeps a reader from waiting if a length is damaged. */
-const payloadBytesMax = 8 * 1_048_576;
-
-/** CRC-32C over the length and the payload. */
-function checksumOf(length: Uint8Array, payload: Uint8Array): number {
-  return crc32c.buf(payload, crc32c.buf(length)) >>> 0;
-}
-
-/** Frames a payload with its length and checksum. */
-export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(headBytes + payload.length);
-  const head = new DataView(bytes.buffer);
-  head.setUint32(0, payload.length);
-  head.setUint32(4, checksumOf(bytes.subarray(0, 4), payload));
-  bytes.set(payload, headBytes);
-  return bytes;
-}
-
-/** The payloads of frames, however they were cut into chunks. Throws `BackupError`. */
-export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const pieces = new Pieces();
-  /** The head of the frame whose payload is still to come. */
-  let head: Uint8Array | null = null;
-  for await (const chunk of chunks) {
-    pieces.push(chunk);
-    for (;;) {
-      head ??= pieces.take(headBytes);
-      const payload = head && pieces.take(lengthIn(head));
-      if (head === null || payload === null) break;
-      if (checksumOf(head.subarray(0, 4), payload) !== numberAt(head, 4)) throw damaged();
-      yield payload;
-      head = null;
-    }
-  }
-  if (head !== null || pieces.length > 0) throw new BackupError("cut", "It was cut off in the middle.");
-}
-
-function lengthIn(head: Uint8Array): number {
-  const length = numberAt(head, 0);
-  if (length > payloadBytesMax) throw damaged();
-  return length;
-}
-
-function numberAt(bytes: Uint8Array, at: number): number {
-  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(at);
-}
-
-function damaged(): BackupError {
-  return new BackupError("damaged", "It is damaged, or is not a backup: a checksum does not match.");
-}
-
-/** Bytes that have come in pieces. Each is copied once. */
-export class Pieces {
-  #pieces: Uint8Array[] = [];
-  length = 0;
-
-  push(piece: Uint8Array): void {
-    this.#pieces.push(piece);
-    this.length += piece.length;
-  }
-
-  /** Takes the next `size` bytes. If there are fewer, it takes nothing and returns null. */
-  take(size: number): Uint8Array | null {
-    if (this.length < size) return null;
-    const taken = new Uint8Array(size);
-    let filled = 0;
-    while (filled < size) {
-      const [first] = this.#pieces;
-      if (first === undefined) break;
-      const part = first.subarray(0, size - filled);
-      taken.set(part, filled);
-      filled += part.length;
-      if (part.length === first.length) this.#pieces.shift();
-      else this.#pieces[0] = first.subarray(part.length);
-    }
-    this.length -= size;
-    return taken;
   }
 }

@@ -12,8 +12,9 @@ import {
   toSeq,
 } from "../log/types.ts";
 import { lifeKey, type Selection, type Source, type Target } from "./contents.ts";
+import { BackupError } from "./frames.ts";
 import { isLate, type Moment } from "./moment.ts";
-import { BackupError, type LogRow, logRowsOf, type Part } from "./parts.ts";
+import { type LogRow, logRowsOf, type Part } from "./parts.ts";
 
 export interface ReplayOptions {
   /** As in `Restored`. */

@@ -1,5 +1,6 @@
 import { download } from "../backup/download.ts";
-import { frame, Pieces, Position } from "../backup/parts.ts";
+import { frame, Pieces } from "../backup/frames.ts";
+import { Position } from "../backup/parts.ts";
 import { Connection } from "../client/connection.ts";
 import { Timberline } from "../client/timberline.ts";
 import type { Env } from "../http/env.ts";

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { contentsOf } from "../../src/backup/contents.ts";
+import { frame, framesOf } from "../../src/backup/frames.ts";
 import { theEnd } from "../../src/backup/moment.ts";
-import { frame, framesOf } from "../../src/backup/parts.ts";
 import { groupsIn, partsIn } from "../../src/cli/backup/parts-in.ts";
 import { pack } from "../../src/log/packed.ts";
 import { groupNameAt, SLOTS } from "../../src/log/slot.ts";

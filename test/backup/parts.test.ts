@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
-import { encodePart, frame, type Part, Position, partsOf } from "../../src/backup/parts.ts";
+import { frame } from "../../src/backup/frames.ts";
+import { encodePart, type Part, Position, partsOf } from "../../src/backup/parts.ts";
 import { pack } from "../../src/log/packed.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";

@@ -1,7 +1,8 @@
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { type Destination, download } from "../../backup/download.ts";
-import { BackupError, decodePart, frame, framesOf, Position, type WholeGroup } from "../../backup/parts.ts";
+import { BackupError, frame, framesOf } from "../../backup/frames.ts";
+import { decodePart, Position, type WholeGroup } from "../../backup/parts.ts";
 import { TimberlineError } from "../../client/errors.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { SLOTS } from "../../log/slot.ts";

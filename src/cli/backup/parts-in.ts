@@ -1,5 +1,6 @@
 import { createReadStream } from "node:fs";
-import { BackupError, type Part, Position, partsOf, type WholeGroup } from "../../backup/parts.ts";
+import { BackupError } from "../../backup/frames.ts";
+import { type Part, Position, partsOf, type WholeGroup } from "../../backup/parts.ts";
 import { time } from "../../wording/text.ts";
 import { Failure } from "../failure.ts";
 
