@@ -184,7 +184,7 @@ export class Cluster {
     options: InGroup & {
       readonly lost: readonly number[];
       readonly acceptDataLoss: true;
-      readonly acceptUnknownSplits?: boolean;
+      readonly acceptUnknownSplits?: boolean | undefined;
     },
   ): Promise<Recovered> {
     const { lost, acceptDataLoss, acceptUnknownSplits, group, signal } = options;
