@@ -29,3 +29,18 @@ test("a new isolate runs what a node needs to answer a peer, and makes no schema
   const late = ["src/http/zod.ts", "src/sessions/sockets.ts", "src/streams/subscriptions/subscriptions.ts"];
   expect(late.filter((module) => modules.has(module))).toEqual([]);
 });
+
+test.each(["zod", "zod/v4"])("a Worker starts if another library makes a schema with %s", async (zod) => {
+  const contents = `import * as z from "${zod}";
+    export const parsed = z.string().parse("text");
+    export { default } from "./src/index.ts";`;
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: "." },
+    external: ["cloudflare:*"],
+    ...{ bundle: true, write: false, format: "cjs" },
+  });
+  const module = { exports: {} };
+  const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object };
+  new Function("module", "require", outputFiles[0]?.text ?? "")(module, () => platform);
+  expect(module.exports).toHaveProperty("parsed", "text");
+});
