@@ -132,8 +132,7 @@ export const consistencyQuery = {
 /** The query parameter for a browser's `EventSource` or `WebSocket`, which can't send `Authorization`. */
 export const accessTokenQuery = {
   [ACCESS_TOKEN]: z.string().optional().openapi({
-    description:
-      "The token of an event stream or a WebSocket, if no header can carry it. It must expire within an hour.",
+    description: "The token of a follower that can't send a header. It must expire within an hour.",
   }),
 };
 

@@ -51,8 +51,8 @@ const pages = { ...newest, timeout_ms: REQUEST_TIMEOUT_MS, limit: 100_000, max_b
 /** `GET`: reads current or new messages (§5.6 to §5.8). */
 export const readStream = route({
   summary: "Read a stream, or follow it",
-  allows: (c) =>
-    authorize(c, "read", c.req.param("path") ?? "", credentialOfFollower(c, c.req.query("live") === "sse")),
+  // Every read takes a token in the query: the protocol's client begins an event stream with a plain read of the same URL.
+  allows: (c) => authorize(c, "read", c.req.param("path") ?? "", credentialOfFollower(c, true)),
   security: [{ bearer: ["read"] }],
   params: streamParams,
   query: readQuery,

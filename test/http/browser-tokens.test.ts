@@ -25,6 +25,7 @@ const sockets = ["/v1/sessions?", "/v1/logs/a/records?"].map((path) => [path, up
 const streams = [
   ["/v1/logs/a/records?", events],
   ["/v1/stream/a?offset=-1&live=sse&", {}],
+  ["/v1/stream/a?offset=-1&", {}],
 ] as const;
 const followers: readonly (readonly [string, Record<string, string>])[] = [...sockets, ...streams];
 
@@ -177,8 +178,6 @@ describe("a token in the query", () => {
     for (const [method, path, headers] of [
       ["GET", "/v1/logs/a/records?", {}],
       ["HEAD", "/v1/logs/a/records?", events],
-      ["GET", "/v1/stream/a?", {}],
-      ["GET", "/v1/stream/a?offset=-1&live=long-poll&", events],
       ["HEAD", "/v1/stream/a?offset=-1&live=sse&", {}],
       ["GET", "/v1/sessions?", events],
       ["GET", "/v1/logs?", events],

@@ -25,20 +25,24 @@ export function credentialInHeader(c: Context<AppEnv>): Credential | null {
 
 /**
  * The token of a request that may come from a browser's `EventSource` or `WebSocket`. These can't send the header, so the
- * token may be in the query (of a `WebSocket`, or if `isEvents`) or in a sub-protocol. Null: there is no token.
+ * token may be in the query (of a `WebSocket`, or if `mayFollow`) or in a sub-protocol. Null: there is no token.
  * Throws `invalid-request` if there are several tokens (RFC 6750 §2), or one in a wrong place.
  */
-export function credentialOfFollower(c: Context<AppEnv>, isEvents: boolean): Credential | null {
+export function credentialOfFollower(c: Context<AppEnv>, mayFollow: boolean): Credential | null {
   const isSocket = isUpgrade(c);
   const hidden = isSocket ? [...headerTokens(c), ...protocolTokens(c)] : headerTokens(c);
-  return onlyOne(c, hidden, c.req.method === "GET" && (isSocket || isEvents));
+  return onlyOne(c, hidden, c.req.method === "GET" && (isSocket || mayFollow));
 }
 
 function onlyOne(c: Context, hidden: readonly string[], mayBeInQuery: boolean): Credential | null {
   const shown = queryTokens(c);
   const isInQuery = shown.length > 0;
   if (isInQuery && !mayBeInQuery)
-    throw invalidParameter("query", ACCESS_TOKEN, "is for event streams and WebSockets");
+    throw invalidParameter(
+      "query",
+      ACCESS_TOKEN,
+      "is for event streams, WebSockets and reads of Durable Streams",
+    );
   const [token, another] = [...hidden, ...shown];
   if (another === undefined) return token === undefined ? null : { token, isInQuery };
   const message = "there is more than one token, in `Authorization`, a sub-protocol or the query";
