@@ -1,3 +1,5 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import MarkdownIt from "markdown-it";
 
 /** A code block of a page. */
@@ -29,4 +31,10 @@ export function blocksOf(page: string): readonly Block[] {
       text: content,
       section: headings.filter((heading) => (heading.map?.[0] ?? 0) < (map?.[0] ?? 0)).length,
     }));
+}
+
+/** The files that a guide shows, by their names. */
+export function filesOf(guide: string): ReadonlyMap<string, string> {
+  const page = readFileSync(join(import.meta.dirname, "../../docs/guides", guide), "utf8");
+  return new Map(blocksOf(page).flatMap(({ file, text }) => (file === null ? [] : [[file, text]])));
 }
