@@ -50,7 +50,9 @@ export class Oracle {
     let slot = slotOf(name);
     for (let hops = 0; ; hops += 1) {
       const ledger = this.#owner(slot);
-      const next = ledger.pointer(name);
+      // A forced recovery may have lost the step by which the next group has its slots.
+      const until = this.ledgers.find(({ from }) => from > ledger.from)?.from ?? ledger.slots().until;
+      const next = ledger.pointer(name, ledger.last, { from: ledger.from, until });
       if (next === null) return ledger.version(name);
       require(hops < groupsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
       slot = next;
