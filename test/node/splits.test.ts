@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { CATALOGUE } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
@@ -116,6 +117,38 @@ describe("a split", () => {
     expect(fleet.ask("main~8/1", doing(createCommand(otherLow), slot))).toMatchObject({
       outcome: { fresh: true, state: { start: 3, slot } },
     });
+  });
+
+  test("lets the new group refuse a late command that something has overtaken in the old one", () => {
+    const fleet = filled();
+    const consumer = {
+      kind: "consumer",
+      name: high,
+      holder: null,
+      leaseMs: null,
+      expectedVersion: null,
+    } as const;
+    const moved = (name: string, position: number): Command => ({ ...consumer, consumer: name, position });
+    const fenced = (token: string): Command => ({ kind: "fence", name: high, token });
+    const deleted: Command = { kind: "delete", name: otherHigh };
+    const removed: Command = {
+      kind: "document",
+      name: high,
+      key: "c:gone",
+      value: null,
+      expectedVersion: null,
+    };
+    for (const command of [createCommand(otherHigh), moved("gone", 1)]) fleet.ask("main/1", doing(command));
+    const beganAt = fleet.host("main/1").now();
+    fleet.pass(10);
+    for (const command of [fenced("new"), moved("kept", 3), removed, deleted, createCommand(otherHigh)])
+      fleet.ask("main/1", doing(command));
+    split(fleet);
+    fleet.pass(1_000);
+    for (const command of [fenced("old"), moved("kept", 1), moved("gone", 1), deleted, appendTo(otherHigh)])
+      expect(fleet.ask("main~8/1", { kind: "command", command, beganAt })).toMatchObject({
+        outcome: { refusal: { reason: "overtaken" } },
+      });
   });
 
   test("keeps the rows for a node that is cut off, until that node is born", () => {
