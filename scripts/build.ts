@@ -21,6 +21,7 @@ const projects = [
   "tsconfig.json",
   "src/local/tsconfig.json",
   "src/cli/tsconfig.json",
+  "src/ai/tsconfig.json",
   "src/client/tsconfig.json",
 ];
 

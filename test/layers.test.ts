@@ -66,6 +66,10 @@ test.each([...layers, "local", "client"])("%s/ imports nothing from above", (fol
   expect(imports.filter(({ target }) => refused.some((start) => target.startsWith(start)))).toEqual([]);
 });
 
+test("the adapters for models import only the client, and no package", () => {
+  expect(importsOf("ai").filter(({ target }) => !/^(ai|client)\//.test(target))).toEqual([]);
+});
+
 test("the client takes only types from the server, so a browser loads none of its code", () => {
   const ofServer = importsOf("client").filter(({ target }) => /^(http|streams)\//.test(target));
   expect(ofServer.filter(({ isType }) => !isType)).toEqual([]);

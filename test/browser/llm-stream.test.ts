@@ -1,6 +1,5 @@
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
-import { Timberline } from "../../src/client/index.ts";
 import { crashLeader } from "../../src/local/requests.ts";
 import { useSite } from "../examples/site.ts";
 import { useChromium } from "./chromium.ts";
@@ -43,7 +42,7 @@ test("an answer that is stopped ends for each page", async () => {
     await reader.locator("text=Stop").waitFor({ state: "hidden", timeout });
   expect(await textOf(page)).toBe(await textOf(other.page));
   expect(await textOf(page)).not.toContain(" 100 ");
-  const id = new URL(page.url()).searchParams.get("answer");
-  const log = new Timberline({ url: site.url }).log(`answers/${id}`);
-  expect(await log.describe()).toMatchObject({ closed: true });
+  // No answer is running.
+  const id = new URL(page.url()).searchParams.get("chat");
+  expect(await page.evaluate(async (url) => (await fetch(url)).status, `chats/${id}`)).toBe(204);
 });

@@ -12,7 +12,7 @@ const strict = { strict: true, exactOptionalPropertyTypes: true, noUncheckedInde
 const compilerOptions = {
   ...strict,
   ...{ target: "es2024", module: "esnext", moduleResolution: "bundler", moduleDetection: "force" },
-  ...{ noEmit: true, allowImportingTsExtensions: true, skipLibCheck: true },
+  ...{ noEmit: true, allowImportingTsExtensions: true, skipLibCheck: true, jsx: "react-jsx" },
 };
 
 /** The runtimes that a block can be for. It is for Workers if it imports what only these have. */
@@ -47,7 +47,7 @@ export async function typeErrors(pages: readonly Page[], directory: string): Pro
 function saveBlocks({ name, blocks }: Page, directory: string) {
   let folder = join(directory, name);
   return blocks
-    .filter(({ language }) => language === "ts")
+    .filter(({ language }) => language === "ts" || language === "tsx")
     .map(({ file, line, text }) => {
       const name = file ?? `line-${line}.ts`;
       if (existsSync(join(folder, name))) {

@@ -10,6 +10,9 @@ import { compilers, Project } from "./project.ts";
 /** Bytes of the compressed client, at most. */
 const clientBytesMax = 15_000;
 
+/** Bytes of the compressed transport of `timberline/ai`, at most. */
+const transportBytesMax = 2_500;
+
 const project = new Project();
 beforeAll(() => project.install(inject("archive")), 300_000);
 afterAll(() => project.remove());
@@ -61,6 +64,16 @@ describe("the client", () => {
     const [output] = (await bundled()).outputFiles;
     expect(gzipSync(output?.contents ?? "").length).toBeLessThan(clientBytesMax);
   });
+});
+
+test("a page that imports the transport of timberline/ai gets neither the client nor a library", async () => {
+  const { outputFiles, metafile } = await build({
+    stdin: { contents: 'export { resumableTransport } from "timberline/ai";', resolveDir: project.directory },
+    ...{ bundle: true, minify: true, format: "esm", platform: "browser", write: false, metafile: true },
+  });
+  const files = Object.keys(metafile.inputs).filter((path) => path !== "<stdin>");
+  expect(files.filter((path) => !path.includes("timberline/dist/"))).toEqual([]);
+  expect(gzipSync(outputFiles[0]?.contents ?? "").length).toBeLessThan(transportBytesMax);
 });
 
 test("a cluster for tests runs without a bundler", async () => {

@@ -5,11 +5,16 @@ export interface ModelEnv {
   readonly MODEL_KEY?: string;
 }
 
-/** The answer of a model, in the pieces in which it comes. Throws if there is none. */
-export async function* answerTo(question: string, env: ModelEnv): AsyncGenerator<string, void, undefined> {
+/** The answer of a model, in the pieces in which it comes. Throws if there is none, or if the signal is aborted. */
+export async function* answerTo(
+  question: string,
+  env: ModelEnv,
+  signal: AbortSignal,
+): AsyncGenerator<string, void, undefined> {
   if (env.MODEL_URL === "") return yield* standIn(question);
   const response = await fetch(`${env.MODEL_URL}/chat/completions`, {
     method: "POST",
+    signal,
     headers: { Authorization: `Bearer ${env.MODEL_KEY}`, "Content-Type": "application/json" },
     body: JSON.stringify({
       ...{ model: env.MODEL, stream: true },

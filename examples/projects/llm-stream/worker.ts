@@ -2,8 +2,9 @@
 import { Hono } from "hono";
 import { basicAuth } from "hono/basic-auth";
 import { timingSafeEqual } from "hono/utils/buffer";
-import { timberline } from "timberline";
-import { logOf, type Writer } from "./writer.ts";
+import { client } from "timberline";
+import { Answers } from "timberline/ai";
+import type { Writer } from "./writer.ts";
 
 export { TimberlineDeliverer, TimberlineNode } from "timberline";
 export { Writer } from "./writer.ts";
@@ -16,6 +17,7 @@ interface Env {
   readonly PASSWORD?: string;
 }
 
+const answers = new Answers(client);
 const app = new Hono<{ Bindings: Env }>();
 
 // Replace it by the login of your site. Any name will do.
@@ -24,19 +26,13 @@ const login = basicAuth({
 });
 app.use((c, next) => (c.env.LOCAL === "on" ? next() : login(c, next)));
 
-app.put("/answers/:id", async (c) => {
-  const id = c.req.param("id");
-  await c.env.WRITERS.getByName(id).begin(id, await c.req.text());
-  return c.body(null, 204);
+app.post("/chats/:id", async (c) => {
+  const chat = `chats/${c.req.param("id")}`;
+  const hasBegun = await c.env.WRITERS.getByName(chat).begin(chat, await c.req.text());
+  return c.body(null, hasBegun ? 204 : 409);
 });
-
-// The writer can't append to a closed log, and ends.
-app.delete("/answers/:id", async (c) => {
-  await logOf(c.req.param("id")).close();
-  return c.body(null, 204);
-});
-
-app.route("/log", timberline<Env>({ authorize: () => ({ actions: ["read"], prefix: "answers/" }) }));
+app.get("/chats/:id", (c) => answers.resume(`chats/${c.req.param("id")}`, c.req.raw));
+app.delete("/chats/:id", (c) => answers.stop(`chats/${c.req.param("id")}`, c.req.raw));
 app.get("*", (c) => c.env.ASSETS.fetch(c.req.raw));
 
 export default app;

@@ -1,4 +1,5 @@
 // A web page: there are neither types of Workers nor of Node.
+import { Answers } from "timberline/ai";
 import { isProblem, Timberline } from "timberline/client";
 
 const log = new Timberline({ url: "https://log.example", token: "t" }).log("orders");
@@ -12,6 +13,9 @@ export async function buy(id: number): Promise<number | null> {
     throw error;
   }
 }
+
+// The types of the adapters need none of the libraries that they serve.
+export const answers = new Answers(new Timberline({ url: "https://log.example" }), { keep: "1h" });
 
 // @ts-expect-error A page has no such type, unless the client brought it.
 export type None = DurableObjectNamespace;

@@ -1,0 +1,194 @@
+import type { LogRecord } from "../client/codec.ts";
+import { isProblem } from "../client/errors.ts";
+import type { Log } from "../client/log.ts";
+import { type Duration, toMs } from "../client/options.ts";
+import type { Producer } from "../client/producer.ts";
+
+/** How answers are written and kept. Give all servers of an application the same options. */
+export interface AnswerOptions {
+  /** An answer is deleted when nobody has read it for this long. @default "1d" */
+  readonly keep?: Duration;
+  /** The pieces of this time share one append. A longer time costs less, but the text arrives in larger steps. @default 100 */
+  readonly linger?: Duration;
+  /**
+   * A writer that has written nothing for this long counts as dead, and its answer ends with an error. A living writer writes at
+   * least four times within this time. Keep it above 10 s, so that an answer outlasts an election in the cluster.
+   * @default "20s"
+   */
+  readonly silence?: Duration;
+  /** An answer ends with an error if its model or a tool has sent nothing for this long. @default "10m" */
+  readonly patience?: Duration;
+}
+
+/** The last piece of an answer that was stopped, and of an answer that failed. Both are chunks of the AI SDK. */
+const stopped = { type: "abort" };
+export const broken = { type: "error", errorText: "The answer broke off." };
+
+/**
+ * One answer in a log of its own. Each record is a piece, or `null`: the writer's sign of life. The log is closed when the
+ * answer has ended. Anyone may close it, and that is how the writer learns of a stop.
+ */
+export class Answer {
+  readonly log: Log;
+  readonly #ttlS: number;
+  readonly #timing: Timing;
+
+  constructor(log: Log, { keep = "1d", linger = 100, silence = "20s", patience = "10m" }: AnswerOptions) {
+    this.log = log;
+    this.#ttlS = Math.ceil(toMs(keep) / 1_000);
+    this.#timing = { lingerMs: toMs(linger), silenceMs: toMs(silence), patienceMs: toMs(patience) };
+  }
+
+  /** The settings of a log that expires as an answer does. */
+  get settings(): { readonly contentType: string; readonly ttlS: number } {
+    return { contentType: "application/json", ttlS: this.#ttlS };
+  }
+
+  /** Null: the answer never began, or has expired. */
+  state(): Promise<{ readonly closed: boolean; readonly tail: number } | null> {
+    return unlessMissing(this.log.describe());
+  }
+
+  writer(): Writer {
+    return new Writer(this.log, this.#timing);
+  }
+
+  /** Ends the answer, unless it has ended. */
+  async stop(): Promise<void> {
+    // An append alone would create a log that does not exist.
+    if ((await this.state())?.closed === false) await endWith(this.log, stopped);
+  }
+
+  /** The records from `from` to the answer's end. If the writer is silent for too long, this reader ends the answer for all. */
+  async *follow(from: number, signal?: AbortSignal): AsyncGenerator<LogRecord, void, undefined> {
+    // The condition protects a living writer from a reader that lags. After a failure, the next tick tries again.
+    const watch = (next: number) =>
+      setInterval(() => endWith(this.log, broken, next).catch(() => {}), this.#timing.silenceMs);
+    let timer = watch(from);
+    try {
+      for await (const record of this.log.tail({ from, signal })) {
+        clearInterval(timer);
+        yield record;
+        timer = watch(record.seq + 1);
+      }
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  /** Whether a living writer is at work. It waits for the writer's next record, so no clocks are compared. */
+  async isRunning(): Promise<boolean> {
+    const state = await this.state();
+    if (state?.closed !== false) return false;
+    for await (const _ of this.follow(state.tail)) break;
+    return (await this.state())?.closed === false;
+  }
+}
+
+interface Timing {
+  readonly lingerMs: number;
+  readonly silenceMs: number;
+  readonly patienceMs: number;
+}
+
+/** Appends the pieces of an answer in batches, and signs of life while there are no pieces. Its methods never throw. */
+export class Writer {
+  readonly #log: Log;
+  readonly #lost = new AbortController();
+  readonly #producer: Producer;
+  readonly #beats: ReturnType<typeof setInterval>;
+  /** The beats since the last piece. */
+  #idleBeats = 0;
+  #ending: Promise<void> | null = null;
+
+  constructor(log: Log, { lingerMs, silenceMs, patienceMs }: Timing) {
+    // Every second beat without a piece writes a sign of life. So the longest silence is two beats.
+    const beatMs = silenceMs / 8;
+    this.#log = log;
+    this.#producer = log.producer({ lingerMs, signal: this.#lost.signal });
+    this.#beats = setInterval(() => {
+      this.#idleBeats += 1;
+      if (this.#idleBeats * beatMs > patienceMs)
+        this.fail(new Error("The model has sent nothing for too long."));
+      else if (this.#idleBeats % 2 === 0) this.#append(null);
+    }, beatMs);
+  }
+
+  /** Is aborted when the log takes no more pieces: the answer was stopped, or has failed. */
+  get signal(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** Adds a piece, and waits until there is room for more. A piece after the answer's end is dropped. */
+  async write(piece: unknown): Promise<void> {
+    this.#idleBeats = 0;
+    this.#append(piece);
+    await this.#producer.ready().catch(() => {});
+  }
+
+  /** Stores all pieces, and closes the log. If the answer has failed, it only waits until that is stored. */
+  end(): Promise<void> {
+    this.#ending ??= this.#finish(null);
+    return this.#ending;
+  }
+
+  /** Stores all pieces, and ends the answer with an error. The viewers don't get the reason, which may contain secrets. */
+  fail(reason: unknown): void {
+    this.#ending ??= this.#finish({ reason });
+  }
+
+  #append(json: unknown): void {
+    if (this.#ending !== null) return;
+    this.#producer.append({ json }).catch((error: unknown) => {
+      // The producer would go on after a piece that it can't store, and leave a gap.
+      this.#lose(error);
+      this.fail(error);
+    });
+  }
+
+  async #finish(failure: { readonly reason: unknown } | null): Promise<void> {
+    clearInterval(this.#beats);
+    try {
+      await this.#producer.close();
+      if (failure !== null) throw failure.reason;
+      await this.#log.close();
+    } catch (error) {
+      this.#lose(error);
+      // If this fails too, a viewer ends the answer.
+      await endWith(this.#log, broken).catch(() => {});
+    }
+  }
+
+  #lose(error: unknown): void {
+    if (!this.signal.aborted && !isProblem(error, "log-closed"))
+      console.error(`The answer in ${this.#log.name} broke off.`, error);
+    // The AI SDK treats any reason but the default one as an error of the model.
+    this.#lost.abort();
+  }
+}
+
+/** Appends a last piece and closes the log, unless it is closed. */
+async function endWith(log: Log, json: object, expectedSeq?: number): Promise<void> {
+  await log.append({ json }, { close: true, expectedSeq }).catch((error: unknown) => {
+    if (!isProblem(error, "log-closed")) throw error;
+  });
+}
+
+/** Appends a record only as number `seq`. False: another caller was first. Unlike `created`, this also holds after a retry. */
+export async function claim(log: Log, seq: number, json: unknown): Promise<boolean> {
+  try {
+    await log.append({ json }, { expectedSeq: seq });
+    return true;
+  } catch (error) {
+    if (isProblem(error, "sequence-mismatch", "log-closed")) return false;
+    throw error;
+  }
+}
+
+/** The result of a request about a log. Null: there is no such log. */
+export function unlessMissing<T>(result: Promise<T>): Promise<T | null> {
+  return result.catch((error: unknown) => {
+    if (isProblem(error, "log-not-found")) return null;
+    throw error;
+  });
+}

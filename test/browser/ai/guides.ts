@@ -1,0 +1,47 @@
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type BuildOptions, build } from "esbuild";
+import { blocksOf } from "../../docs/page.ts";
+
+const here = import.meta.dirname;
+const root = join(here, "../../..");
+
+/** Makes `server.mjs` and `page.js` in `directory` from the files of the three guides. Only their models are replaced. */
+export async function buildGuides(directory: string, clusterUrl: string): Promise<void> {
+  for (const guide of ["token-streams", "assistant-ui", "resumable-stream"]) {
+    const folder = join(directory, guide);
+    mkdirSync(folder);
+    for (const { file, text } of blocksOf(readFileSync(join(root, `docs/guides/${guide}.md`), "utf8")))
+      if (file !== null) writeFileSync(join(folder, file), text.replace("http://127.0.0.1:8787", clusterUrl));
+    writeFileSync(join(folder, "model.ts"), `export * from "${here}/model.ts";`);
+  }
+  const bundle = (name: string, contents: string, options: BuildOptions) =>
+    build({
+      ...{ stdin: { contents, resolveDir: directory }, outfile: join(directory, name) },
+      ...{ bundle: true, format: "esm", jsx: "automatic", logLevel: "error", ...options },
+      alias: {
+        "timberline/ai": `${root}/src/ai/index.ts`,
+        "timberline/client": `${root}/src/client/index.ts`,
+      },
+      nodePaths: [join(root, "node_modules")],
+    });
+  const server = `
+    import { loadMessages } from "./token-streams/app.ts";
+    import * as chat from "./token-streams/route.ts";
+    import * as stream from "./resumable-stream/route.ts";
+    import { serve } from "${here}/server.ts";
+    serve({ "/api/chat": chat, "/api/stream": stream }, loadMessages);`;
+  const page = `
+    import { Chat } from "./token-streams/chat.tsx";
+    import { useResumableRuntime } from "./assistant-ui/runtime.ts";
+    import { mount } from "${here}/page.ts";
+    mount(Chat, useResumableRuntime);`;
+  // Some of the packages call `require`.
+  const js =
+    'import { createRequire as requireAt } from "node:module"; const require = requireAt(import.meta.url);';
+  await Promise.all([
+    bundle("server.mjs", server, { platform: "node", banner: { js } }),
+    // Only the development build of React mounts each component twice in `StrictMode`.
+    bundle("page.js", page, { minify: true, define: { "process.env.NODE_ENV": '"development"' } }),
+  ]);
+}
