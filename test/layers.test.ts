@@ -41,9 +41,10 @@ const forbidden: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+const src = join(import.meta.dirname, "../src");
+
 /** All imports of a folder: a package by its name, a file by its path below `src`. */
 function importsOf(folder: string) {
-  const src = join(import.meta.dirname, "../src");
   return globSync(`${folder}/**/*.ts`, { cwd: src }).flatMap((file) => {
     const text = readFileSync(join(src, file), "utf8");
     const found = text.matchAll(/^(?:import|export) (type )?[^;]*?from "(.+)";|import\("(.+?)"\)/gm);
@@ -68,6 +69,15 @@ test.each([...layers, "local", "client"])("%s/ imports nothing from above", (fol
 
 test("the adapters for models import only the client, and no package", () => {
   expect(importsOf("ai").filter(({ target }) => !/^(ai|client)\//.test(target))).toEqual([]);
+});
+
+test("only two files take objects from the bindings, so that no call leaves the jurisdiction", () => {
+  const files = globSync("**/*.ts", { cwd: src, exclude: ["rehearsal/**", "cli/**", "local/**"] });
+  const takes = /\.(NODES|DELIVERERS)\b|\{[^{}]*\b(NODES|DELIVERERS)\b[^{}]*\} =/;
+  expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
+    "node/object/durable-object.ts",
+    "routing/jurisdiction.ts",
+  ]);
 });
 
 test("the client takes only types from the server, so a browser loads none of its code", () => {

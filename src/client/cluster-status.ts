@@ -2,6 +2,8 @@
 export interface ClusterStatus {
   /** The cluster's name. */
   readonly name: string;
+  /** Only if it has one: its Durable Objects run and store their data only there. */
+  readonly jurisdiction?: "eu" | "us" | undefined;
   /** Only with several groups: the group whose nodes this status shows. */
   readonly group?: string | undefined;
   /** The node that leads in the newest term, if one reports that. */

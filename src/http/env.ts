@@ -9,6 +9,8 @@ export interface Env extends AdmittingVars {
   readonly DELIVERERS: DurableObjectNamespace;
   /** Regions (location hints) of the cluster `main`, separated by commas: node k lives in the k-th. */
   readonly REGIONS?: string;
+  /** Where all objects of this Worker must be: `eu`, `us`, or empty for anywhere. */
+  readonly JURISDICTION?: string;
   /** How many Raft groups share the logs of `main`. It counts only at the bootstrap. */
   readonly GROUPS?: string;
   readonly ELECTION_TIMEOUT_MS?: string;
@@ -34,7 +36,7 @@ export interface Env extends AdmittingVars {
   readonly mount?: Mount;
 }
 
-export function isLocal(env: Env): boolean {
+export function isLocal(env: Pick<Env, "LOCAL">): boolean {
   return env.LOCAL === "on";
 }
 

@@ -26,6 +26,7 @@ export const compatibilityDate = "2026-10-20";
 /** The Worker's variables and secrets. */
 export const variableNames: readonly string[] = [
   "REGIONS",
+  "JURISDICTION",
   "GROUPS",
   "GROUPS_MAX",
   "SPLIT_WRITES_PER_SECOND",

@@ -5,6 +5,7 @@ import { clusterNameOf, groupCounts, groupNameAt, SLOTS } from "../log/slot.ts";
 import type { Cut } from "../log/splits.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { NodeAddress } from "../transport/protocol.ts";
+import { assertWithin } from "./jurisdiction.ts";
 import { isRegion } from "./regions.ts";
 
 /** The most nodes of a cluster. At its bootstrap their number is odd. */
@@ -66,8 +67,9 @@ export function setMainRegions(regions: readonly string[]): void {
 }
 
 /** The regions of `main`. Throws the problem `misconfigured`. */
-export function mainRegions({ REGIONS = regionsByDefault }: Env): readonly string[] {
-  const regions = regionsInCode ?? REGIONS.split(",").map((region) => region.trim());
+export function mainRegions(env: Env): readonly string[] {
+  const regions =
+    regionsInCode ?? (env.REGIONS ?? regionsByDefault).split(",").map((region) => region.trim());
   const unknown = regions.find((region) => !isRegion(region));
   if (unknown !== undefined)
     throw new Problem("misconfigured", `REGIONS names "${unknown}", which is not a location hint.`);
@@ -77,6 +79,7 @@ export function mainRegions({ REGIONS = regionsByDefault }: Env): readonly strin
       `REGIONS names ${regions.length} regions; it must name an odd number, at most ${NODES_MAX}.`,
     );
   }
+  assertWithin(env, regions, "REGIONS", "misconfigured");
   return regions;
 }
 
@@ -87,13 +90,15 @@ function mainGroups({ GROUPS = "" }: Env): number {
   throw new Problem("misconfigured", `GROUPS is "${GROUPS}"; it must be one of ${groupCounts.join(", ")}.`);
 }
 
-let lastMain: { readonly regions: unknown; readonly groups: unknown; readonly cluster: Cluster } | null =
-  null;
+let lastMain:
+  | (Record<"regions" | "groups" | "jurisdiction", unknown> & { readonly cluster: Cluster })
+  | null = null;
 
 /** The cluster `main` at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
 export function mainCluster(env: Env): Cluster {
   const regions = regionsInCode ?? env.REGIONS ?? regionsByDefault;
-  if (lastMain?.regions !== regions || lastMain.groups !== env.GROUPS)
-    lastMain = { regions, groups: env.GROUPS, cluster: clusterOf(MAIN, mainRegions(env), mainGroups(env)) };
+  const { GROUPS: groups, JURISDICTION: jurisdiction } = env;
+  if (lastMain?.regions !== regions || lastMain.groups !== groups || lastMain.jurisdiction !== jurisdiction)
+    lastMain = { regions, groups, jurisdiction, cluster: clusterOf(MAIN, mainRegions(env), mainGroups(env)) };
   return lastMain.cluster;
 }

@@ -8,6 +8,7 @@ import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll, survey } from "./bootstrap.ts";
 import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
 import { clusterNotFound, type Listed } from "./directory.ts";
+import { deliverersOf } from "./jurisdiction.ts";
 import { type Api, leftMs } from "./visit.ts";
 import type { Call } from "./world.ts";
 
@@ -58,7 +59,7 @@ export async function undeleteCluster(api: Api, call: Call, name: string): Promi
 
 /** Writes a change into the catalogue, and tells all nodes. If this is interrupted in between, the deliverer finishes it. */
 async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
-  await inTime(api, call, settleLater(call.env.DELIVERERS, listed.cluster));
+  await inTime(api, call, settleLater(deliverersOf(call.env), listed.cluster));
   return tellAll(api, call, await api.directory.put(call, listed));
 }
 
@@ -116,7 +117,7 @@ const deletionOf = (group: string, { version, eraseAt, isErased }: Listed): Dele
 /** Tells all nodes, and then the deliverer of the subscriptions, what the catalogue says of their cluster. */
 async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
   const { cluster, eraseAt, nodes } = listed;
-  const { DELIVERERS: deliverers } = call.env;
+  const deliverers = deliverersOf(call.env);
   const tell = async (): Promise<void> => {
     await tellNodes(call, listed);
     if (eraseAt === null) await new NewsLink(deliverers, cluster.name).tell(null);

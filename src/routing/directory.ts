@@ -7,6 +7,7 @@ import type { Command } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Page } from "../transport/protocol.ts";
 import { clusterDeleted } from "./attempts.ts";
+import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, clusterOf, inIdentity, mainCluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import type { Call } from "./world.ts";
@@ -16,6 +17,9 @@ const pageBytesMax = 1_048_576;
 
 /** How often requests without a token may read the catalogue, ms. */
 const strangersMs = 60_000;
+
+/** How long the check of a changed jurisdiction may take, ms. */
+const checkMs = 5_000;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -48,13 +52,18 @@ export class Directory {
   #next = 0;
   /** When the next request without a token may read the catalogue, ms since the epoch. */
   #openAt = 0;
+  /** The variable `JURISDICTION`, as this isolate has used it so far. */
+  #jurisdiction: string | undefined;
 
   constructor(router: Router) {
     this.#router = router;
   }
 
-  /** The cluster with this name. Throws the problems `cluster-not-found` and `cluster-deleted`. */
+  /** The cluster with this name. Throws the problems `cluster-not-found`, `cluster-deleted` and `misconfigured`. */
   async resolve(call: Call, name: string): Promise<Cluster> {
+    const { JURISDICTION: jurisdiction = "" } = call.env;
+    if (jurisdiction !== (this.#jurisdiction ?? jurisdiction)) await assertMainIsThere(call);
+    this.#jurisdiction = jurisdiction;
     if (name === MAIN) return mainCluster(call.env);
     const known = this.#known.get(name);
     // A deletion may have been undone, so a deleted cluster is looked up again. If any other known cluster was deleted meanwhile,
@@ -147,6 +156,15 @@ export class Directory {
     const { result } = await this.#router.query(call, main, () => request);
     return result.kind === "page" ? result : null;
   }
+}
+
+/**
+ * Asks the first nodes of `main`, so that a wrong jurisdiction is noticed. An isolate can outlive a change of variables. It then
+ * knows other groups and clusters, and would go to their objects at once.
+ */
+async function assertMainIsThere({ env, nodes }: Call): Promise<void> {
+  const asked = mainCluster(env).members.map((member) => nodes.status(member));
+  await reachingAll(checkMs, Promise.all(asked), "JURISDICTION has changed, and can't be checked now.");
 }
 
 export const clusterNotFound = (name: string): Problem =>

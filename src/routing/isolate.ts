@@ -9,16 +9,28 @@ import {
   startNode,
   tellDeletion,
 } from "../transport/calls.ts";
+import { assertSameJurisdiction, markJurisdiction, type NodesEnv, nodesOf } from "./jurisdiction.ts";
 import { type Api, createApi } from "./visit.ts";
 import type { Call, Nodes, World } from "./world.ts";
 
-/** Nodes that are Durable Objects of this account. */
-export function objectNodes(namespace: DurableObjectNamespace): Nodes {
+/**
+ * Nodes that are Durable Objects of this account. `status` and `prepare` also throw the problem `misconfigured`, so that no
+ * bootstrap makes a second `main` in another jurisdiction.
+ */
+export function objectNodes(env: NodesEnv): Nodes {
+  const namespace = nodesOf(env);
   return {
     ask: (address, request, { mayHandOn, ...options }) =>
       askNode(linkTo(namespace, address), request, { ...options, forwarded: !mayHandOn }),
-    status: (address) => nodeStatus(namespace, address),
-    prepare: (address, identity) => prepareNode(namespace, address, identity),
+    async status(address) {
+      const status = await nodeStatus(namespace, address);
+      if (status === null) await assertSameJurisdiction(env, address);
+      return status;
+    },
+    async prepare(address, identity) {
+      await markJurisdiction(env, address);
+      return prepareNode(namespace, address, identity);
+    },
     start: (address) => startNode(namespace, address),
     tellDeletion: (address, deletion) => tellDeletion(namespace, address, deletion),
     socket: (address, opening, timeoutMs) => openSocket(namespace, address, opening, timeoutMs),
@@ -28,7 +40,7 @@ export function objectNodes(namespace: DurableObjectNamespace): Nodes {
 
 /** The world around an isolate of the Worker or of an object. */
 export const isolate: World = {
-  nodes: (env) => objectNodes(env.NODES),
+  nodes: objectNodes,
   now: () => Date.now(),
   random: () => Math.random(),
   sleep: (ms, signal) =>
@@ -46,8 +58,15 @@ export const isolate: World = {
 /** How long a command or a query of an object may take, ms. */
 const requestTimeoutMs = 10_000;
 
-/** The API for an object that asks clusters itself. `begin` starts a call. */
-export function ownCalls(env: Env): { readonly api: Api; readonly begin: () => Call } {
+/**
+ * The API for the object with this id, which asks clusters itself. It stays in its own jurisdiction, whatever the variable
+ * says. `begin` starts a call.
+ */
+export function ownCalls(
+  { jurisdiction }: DurableObjectId,
+  bindings: Env,
+): { readonly api: Api; readonly begin: () => Call } {
+  const env = { ...bindings, JURISDICTION: jurisdiction ?? "" };
   const nodes = isolate.nodes(env);
   const begin = (): Call => {
     const beganAt = isolate.now();

@@ -29,6 +29,16 @@ export function isRegion(name: string): name is Region {
   return Object.hasOwn(places, name);
 }
 
+/** The jurisdictions that the objects of a Worker can be kept in, each with its regions. */
+export const regionsWithin = {
+  eu: ["weur", "eeur"],
+  us: ["wnam", "enam"],
+} as const satisfies Readonly<Record<string, readonly Region[]>>;
+
+export type Jurisdiction = keyof typeof regionsWithin;
+
+export const isJurisdiction = (name: string): name is Jurisdiction => Object.hasOwn(regionsWithin, name);
+
 const radians = (degrees: number): number => (degrees * Math.PI) / 180;
 
 /** How far a region is from a place, for ordering only: the haversine of their central angle. Unknown regions are the farthest. */

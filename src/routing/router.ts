@@ -159,7 +159,7 @@ export class Router {
     try {
       await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs());
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
+      if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
       const { cause } = error;
       if (!(cause instanceof TransportError) || cause.limit === undefined) return;
       attempts.note("account-limit", cause.limit);

@@ -28,7 +28,7 @@ export class TimberlineNode extends NodeObject {
       import("../routing/deletion.ts"),
       import("../routing/isolate.ts"),
     ]);
-    const { api, begin } = ownCalls(this.env as Env);
+    const { api, begin } = ownCalls(this.ctx.id, this.env as Env);
     return truthOf(api, begin(), cluster, offspring);
   }
 

@@ -100,10 +100,13 @@ export class Caller<E extends object = object> {
     return overlay(bucket, Object.fromEntries(methods));
   }
 
-  #namespace(objects: DurableObjectNamespace): DurableObjectNamespace {
+  /** workerd has no jurisdictions. Here the name of an object in one has a prefix, so that it is another object: see `placed`. */
+  #namespace(objects: DurableObjectNamespace, prefix = ""): DurableObjectNamespace {
+    const idFromName = (name: string) => placed(objects.idFromName(prefix + name));
     const get = (id: DurableObjectId, options?: StubOptions) => this.#stub(objects.get(id, options), options);
-    const getByName = (name: string, options?: StubOptions) => get(objects.idFromName(name), options);
-    return overlay(objects, { get, getByName });
+    const getByName = (name: string, options?: StubOptions) => get(idFromName(name), options);
+    const jurisdiction = (name?: string) => this.#namespace(objects, name ? `jurisdiction=${name}/` : "");
+    return overlay(objects, { idFromName, get, getByName, jurisdiction });
   }
 
   #stub(stub: DurableObjectStub, options: StubOptions | undefined): DurableObjectStub {
@@ -121,6 +124,13 @@ export class Caller<E extends object = object> {
       });
     return overlay(stub, { fetch });
   }
+}
+
+/** Gives the id of an object in a jurisdiction the `name` and the `jurisdiction` that it has on Cloudflare. */
+export function placed(id: DurableObjectId): DurableObjectId {
+  const [, jurisdiction, name] = /^jurisdiction=([\w-]+)\/(.*)$/s.exec(id.name ?? "") ?? [];
+  if (jurisdiction === undefined) return id;
+  return Object.defineProperties(id, { jurisdiction: { value: jurisdiction }, name: { value: name } });
 }
 
 /** Carries a call to its object. Without faults the call is sent in the same turn, because the output gate needs that. */

@@ -1,6 +1,6 @@
 import { DurableObject } from "cloudflare:workers";
 import { Activity, account, overlay, type Placement } from "./account.ts";
-import { Caller, depthHeader } from "./caller.ts";
+import { Caller, depthHeader, placed } from "./caller.ts";
 import { failures } from "./rules.ts";
 import { type Access, strictStorage } from "./storage.ts";
 
@@ -135,6 +135,7 @@ class Instance<E extends object> {
   #state(placement: Placement): DurableObjectState {
     const real = this.#real;
     return overlay(real, {
+      id: placed(real.id),
       storage: strictStorage(real.storage, placement, (access) => this.#touch(access)),
       abort: this.abort.bind(this),
       waitUntil: (work: Promise<unknown>) => real.waitUntil(this.#activity.until(work)),

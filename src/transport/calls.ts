@@ -24,6 +24,7 @@ export const paths = {
   status: "/status",
   prepare: "/prepare",
   start: "/start",
+  jurisdiction: "/jurisdiction",
   deletion: "/deletion",
   abort: "/abort",
   socket: "/socket",
@@ -150,6 +151,18 @@ export async function prepareNode(
 /** Starts a prepared node. False if it was never prepared. Throws `TransportError`. */
 export async function startNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<boolean> {
   return control(nodes, address, paths.start);
+}
+
+/**
+ * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node. Null: it knows
+ * of no cluster. Such an object stores `mark`, if there is one, and never becomes a node. Throws `TransportError`.
+ */
+export function jurisdictionAt(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  mark: string | null,
+): Promise<string | null> {
+  return control(nodes, address, paths.jurisdiction, { mark });
 }
 
 /** The news that a cluster is deleted, or serves again. */

@@ -13,7 +13,7 @@ function failing(...errors: Error[]): Harness {
   const fetch = () => Promise.reject(errors.length > 1 ? errors.shift() : errors[0]);
   const objects = { idFromName: String, get: () => ({ fetch }) } as unknown as DurableObjectNamespace;
   const api = new Harness({ LOCAL: "on", DELIVERERS: objects });
-  Object.assign(api.nodes, objectNodes(objects));
+  Object.assign(api.nodes, objectNodes({ NODES: objects }));
   return api;
 }
 

@@ -15,6 +15,7 @@ import {
 } from "../../routing/cluster.ts";
 import * as deletion from "../../routing/deletion.ts";
 import { unlisted } from "../../routing/directory.ts";
+import { assertWithin } from "../../routing/jurisdiction.ts";
 import { regions } from "../../routing/regions.ts";
 import type { Api } from "../../routing/visit.ts";
 import { type Call, callOf } from "../../routing/world.ts";
@@ -95,6 +96,7 @@ async function put(
   name: string,
   asked: z.infer<typeof clusterInput>,
 ): Promise<{ readonly cluster: Cluster; readonly isNew: boolean }> {
+  assertWithin(call.env, asked.regions ?? [], "The body", "invalid-body");
   const listed = name === MAIN ? null : await directory.find(call, name);
   if (listed !== null && listed.eraseAt !== null)
     throw new Problem(

@@ -7,6 +7,7 @@ import { type NodeId, toIndex } from "../../raft/types.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { leaveSigns, reachingAll, startPrepared } from "../../routing/bootstrap.ts";
 import { type Cluster, inIdentity, NODES_MAX } from "../../routing/cluster.ts";
+import { assertWithin } from "../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { regions } from "../../routing/regions.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
@@ -94,6 +95,8 @@ type AskedChange = z.infer<typeof membersInput>;
 
 /** Begins a change of members. Throws the `problems` above, and those of `Router.toLeader`. */
 async function change(at: Visit, asked: AskedChange): Promise<Response> {
+  const places = asked.add.map(({ region }) => region);
+  assertWithin(at.call.env, places, "The body", "invalid-body");
   for (;;) {
     const { answer, added } = await attempt(at, asked);
     if (answer.kind === "members") {

@@ -5,6 +5,7 @@ import { groupIdOf } from "../../log/slot.ts";
 import { partOf } from "../../raft/configuration.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { membersFound, type Survey } from "../../routing/bootstrap.ts";
+import { deliverersOf, jurisdictionOf } from "../../routing/jurisdiction.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
 import { delaysIn } from "../../transport/deliverer.ts";
@@ -27,7 +28,7 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
   const { api, call, cluster } = at;
   const [surveyed, delays] = await Promise.all([
     id === undefined ? surveyGroups(at) : surveyOnly(at, id),
-    delaysIn(call.env.DELIVERERS, cluster, Math.min(subscriptionsMsMax, leftMs(at))),
+    delaysIn(deliverersOf(call.env), cluster, Math.min(subscriptionsMsMax, leftMs(at))),
   ]);
   const [shown] = surveyed;
   const { statuses, leader } = shown.seen;
@@ -37,8 +38,10 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
   assertBootstrapped(surveyed);
   const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
   const { configuration, members, ...state } = stateOf(shown);
+  const jurisdiction = jurisdictionOf(call.env);
   return {
     name: cluster.name,
+    ...(jurisdiction && { jurisdiction }),
     ...(api.roster.hasSeveral(cluster) && { group: groupIdOf(shown.group.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
@@ -296,6 +299,10 @@ type GroupOutput = z.infer<typeof groupOutput>;
 export const statusOutput = z
   .object({
     name: z.string().describe("The cluster's name."),
+    jurisdiction: z
+      .enum(["eu", "us"])
+      .optional()
+      .describe("Only if it has one: its Durable Objects run and store their data only there."),
     group: z
       .string()
       .optional()

@@ -8,6 +8,7 @@ import { TENANTS_LOG } from "../../log/limits.ts";
 import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
+import { deliverersOf } from "../../routing/jurisdiction.ts";
 import {
   ask,
   askGroup,
@@ -186,7 +187,7 @@ async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Prom
   const deadline = api.world.now() + seenMs;
   const [surveyed, owners] = await Promise.all([
     asksMembers ? surveyGroups({ api, call: { ...call, deadline }, cluster }) : [],
-    ownersIn(call.env.DELIVERERS, cluster, seenMs),
+    ownersIn(deliverersOf(call.env), cluster, seenMs),
   ]);
   const statuses = surveyed.flatMap(({ seen }) => seen.statuses);
   return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };

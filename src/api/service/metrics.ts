@@ -5,6 +5,7 @@ import { CONSUMER_PREFIX, consumerIn } from "../../log/documents.ts";
 import { groupIdOf } from "../../log/slot.ts";
 import { route } from "../../routing/api-route.ts";
 import type { Cluster } from "../../routing/cluster.ts";
+import { deliverersOf } from "../../routing/jurisdiction.ts";
 import { ask, askGroup, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
@@ -68,7 +69,7 @@ export const metrics = route({
     const later = await visit(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [delays, consumption, held] = await Promise.all([
-      delaysIn(c.env.DELIVERERS, cluster, othersMs),
+      delaysIn(deliverersOf(c.env), cluster, othersMs),
       Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
       heldBy(later, query.tenants, othersMs).catch(nullIfProblem),
     ]);
@@ -204,7 +205,7 @@ async function heldBy(at: Visit, prefixes: readonly string[], timeoutMs: number)
   if (prefixes.length === 0) return [];
   const [holdings, owners] = await Promise.all([
     holdingsOf(at, [...new Set(prefixes)], here),
-    ownersIn(at.call.env.DELIVERERS, at.cluster, timeoutMs),
+    ownersIn(deliverersOf(at.call.env), at.cluster, timeoutMs),
   ]);
   return holdings.map((held) => withSubscriptions(held, owners));
 }

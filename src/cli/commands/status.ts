@@ -64,8 +64,9 @@ export function groupsText(groups: readonly GroupSummary[]): string {
 function statusText(status: ClusterStatus, rate: number | null): string {
   const { level, text } = healthOf(status);
   const speed = rate === null ? "" : `  ${rate} batches/s`;
+  const where = status.jurisdiction === undefined ? "" : `jurisdiction ${status.jurisdiction}  `;
   const headline = (what: string): string =>
-    `${styled("bold", status.name)}  ${what}${speed}  ${styled(colours[level], text)}\n\n`;
+    `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n\n`;
   if (status.groups !== undefined)
     return `${headline(`${status.groups.length} groups`)}${groupsText(status.groups)}\n\n\`timberline status --group ID\` shows the nodes of a group.`;
   const rows = status.members.map((member) => [
@@ -225,12 +226,22 @@ function wakeCheck(subscriptions: readonly SubscriptionListed[]): Check {
   return warning("wakes", text.join(" "));
 }
 
-/** Checks the regions. Two nodes in one region may fail together. */
+/** Checks the regions. Two nodes in one region may fail together, but a jurisdiction has only two regions. */
 function regionCheck(status: ClusterStatus): Check {
   const regions = new Set(groupsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
+  if (status.jurisdiction !== undefined) {
+    const text = `${[...regions].join(", ")}: in the jurisdiction ${status.jurisdiction}.`;
+    return {
+      ...well("regions", text),
+      ...worstIn(status, (group) => (hasOneRegion(group) ? wrongRegions(group) : null)),
+    };
+  }
   const spread = status.groups === undefined ? "one node in each" : "no group has two nodes in one of them";
   return { ...well("regions", `${[...regions].join(", ")}: ${spread}.`), ...worstIn(status, wrongRegions) };
 }
+
+const hasOneRegion = ({ members }: GroupSummary): boolean =>
+  new Set(members.map(({ region }) => region)).size === 1;
 
 function wrongRegions({ members }: GroupSummary): Health | null {
   const regions = members.map(({ region }) => region);

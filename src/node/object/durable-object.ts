@@ -39,6 +39,9 @@ const endedFull = new Set<string>();
  */
 const stoppedByLimit = new Set<string>();
 
+/** The key of the mark in an object that stands for a cluster in a jurisdiction: see decision 26. */
+const JURISDICTION = "jurisdiction";
+
 export interface NodeEnv extends Partial<NodeVars> {
   readonly NODES: DurableObjectNamespace;
   readonly DELIVERERS: DurableObjectNamespace;
@@ -68,10 +71,14 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     softInvariants.areFatal = env.LOCAL === "on";
     this.#alarm = new Alarm((at) => this.#setAlarm(at), alarmLostAfterMs);
     void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
+    // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the variable is wrong.
+    const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
+    const nodes = own ? env.NODES.jurisdiction(own) : env.NODES;
+    const deliverers = own ? env.DELIVERERS.jurisdiction(own) : env.DELIVERERS;
     this.#deletable = new Deletable({
       storage: ctx.storage,
       bucket: env.ARCHIVE ?? null,
-      archivePrefix: (cluster) => archivePrefix(env.NODES, cluster),
+      archivePrefix: (cluster) => archivePrefix(nodes, cluster),
       askCatalogue: (cluster) => this.askCatalogue(cluster, this.#node.offspring),
     });
     const options = optionsFrom(env);
@@ -80,8 +87,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       storage: this.openStorage(),
       ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
-      nodes: env.NODES,
-      deliverers: env.DELIVERERS,
+      nodes,
+      deliverers,
       bucket: env.ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),
       messageTimeoutMs: options.electionTimeoutMs,
@@ -182,6 +189,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
         return this.#prepare(await request.json<Identity>());
       case paths.start:
         return Response.json(this.#run(() => this.#node.start()));
+      case paths.jurisdiction:
+        return Response.json(this.#jurisdiction((await request.json<{ mark: string | null }>()).mark));
       case paths.socket:
         return this.#accept(request);
       case paths.abort:
@@ -263,7 +272,17 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const name = `${sent.cluster}/${sent.id}`;
     if (this.ctx.id.name !== undefined && this.ctx.id.name !== name)
       return new Response(null, { status: 400 });
+    if (this.ctx.storage.kv.get(JURISDICTION) !== undefined) return Response.json(false);
     return Response.json(this.#run(() => this.#node.prepare(sent)));
+  }
+
+  /** See `jurisdictionAt`. The first mark stays. */
+  #jurisdiction(mark: string | null): string | null {
+    if (this.#node.identity !== null) return "";
+    const { kv } = this.ctx.storage;
+    const known = kv.get<string>(JURISDICTION);
+    if (known === undefined && mark !== null) kv.put(JURISDICTION, mark);
+    return known ?? mark;
   }
 
   /** Learns of a deletion. If the object restarts, the caller asks again. So a deleted node answers when it can plan no more splits. */

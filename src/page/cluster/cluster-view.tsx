@@ -39,7 +39,10 @@ export function ClusterView() {
   return (
     <>
       <div class="row">
-        <h1 class="grow">Cluster {whole?.name}</h1>
+        <h1 class="grow">
+          Cluster {whole?.name}
+          {whole?.jurisdiction && `, in the jurisdiction ${whole.jurisdiction}`}
+        </h1>
         {whole?.groups === undefined && actions}
       </div>
       <Failure of={error ?? chosen.error} />

@@ -70,7 +70,12 @@ function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
   return `Then there are ${count(staying.length + added, "node")}, and ${toleranceText(staying, added)}.`;
 }
 
-const regions = Object.keys(places) as Region[];
+/** The regions that a new node may have, by the cluster's jurisdiction. */
+const regionsWithin: Readonly<Record<"eu" | "us" | "none", readonly Region[]>> = {
+  eu: ["weur", "eeur"],
+  us: ["wnam", "enam"],
+  none: Object.keys(places) as Region[],
+};
 
 interface RegionFieldProps {
   /** The other members. Regions without a member come first, because two nodes in one region may fail together. */
@@ -79,6 +84,7 @@ interface RegionFieldProps {
 }
 
 function RegionField({ others, proposed }: RegionFieldProps) {
+  const regions = regionsWithin[useClusterNow().value?.jurisdiction ?? "none"];
   const used = others.map(({ region }) => elsewhere[region] ?? region);
   const usable = regions.filter((region) => !(region in elsewhere));
   const groups = {
@@ -90,15 +96,17 @@ function RegionField({ others, proposed }: RegionFieldProps) {
     <label>
       Where the new node lives
       <select name="region">
-        {Object.entries(groups).map(([group, members]) => (
-          <optgroup key={group} label={group}>
-            {members.map((region) => (
-              <option key={region} value={region} selected={region === proposed}>
-                {places[region]} ({region})
-              </option>
-            ))}
-          </optgroup>
-        ))}
+        {Object.entries(groups)
+          .filter(([, members]) => members.length > 0)
+          .map(([group, members]) => (
+            <optgroup key={group} label={group}>
+              {members.map((region) => (
+                <option key={region} value={region} selected={region === proposed}>
+                  {places[region]} ({region})
+                </option>
+              ))}
+            </optgroup>
+          ))}
       </select>
     </label>
   );

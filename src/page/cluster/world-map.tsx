@@ -78,7 +78,9 @@ export function WorldMap({ status: { members, leader } }: { readonly status: Clu
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
     const [longitude, latitude] = places[member.region as Region];
-    return { member, x: longitude - west + step + before * apart, y: north - latitude + step };
+    // East of `weur` there is no room: `eeur` is there.
+    const aside = before * (member.region === "weur" ? -apart : apart);
+    return { member, x: longitude - west + step + aside, y: north - latitude + step };
   });
   const centre = placed.find(({ member }) => member.id === leader);
   return (

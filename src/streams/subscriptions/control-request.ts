@@ -13,6 +13,7 @@ import { Problem } from "../../http/problem.ts";
 import { clusterNameIn } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
+import { deliverersOf } from "../../routing/jurisdiction.ts";
 import type { Api } from "../../routing/visit.ts";
 import { callOf } from "../../routing/world.ts";
 import { askDeliverer, clockAheadMs, delivererPaths } from "../../transport/deliverer.ts";
@@ -50,7 +51,7 @@ export async function operate(
   payer = c.get("tenant") ?? "",
 ): Promise<Response> {
   const { call, cluster } = await visitStreams(c, api);
-  const { DELIVERERS: deliverers } = c.env;
+  const deliverers = deliverersOf(c.env);
   const aheadMs = isChange(operation)
     ? await readFromDeliverer("clock", clockAheadMs(deliverers, cluster, api.world.now))
     : null;
@@ -218,7 +219,7 @@ export class KnownKeys {
   async #ask(c: Context<AppEnv>, name: string, now: number): Promise<CallerKeys> {
     const call = callOf(c, this.#api.world, REQUEST_TIMEOUT_MS);
     const cluster = await this.#api.directory.resolveForAnyone(call, name, now);
-    const { DELIVERERS: deliverers } = c.env;
+    const deliverers = deliverersOf(c.env);
     const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, REQUEST_TIMEOUT_MS);
     if (!answer.ok) throw new TransportError(`the deliverer of ${name} gives no keys`);
     const keys = await answer.json<CallerKeys>();

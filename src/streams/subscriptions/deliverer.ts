@@ -79,7 +79,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   /** Returns whether the cluster is deleted. */
   async #settle(until: number): Promise<boolean> {
     this.#arm(this.#cluster, Date.now() + settleMs);
-    const { api, begin } = ownCalls(this.env);
+    const { api, begin } = ownCalls(this.ctx.id, this.env);
     try {
       const isDeleted = await settle(api, begin(), this.#cluster);
       if (isDeleted) await this.#forget();
@@ -123,7 +123,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     const { Subscriptions } = await import("./subscriptions.ts");
     if (this.#subscriptions !== null) return this.#subscriptions;
     const cluster = this.#cluster;
-    const { api, begin } = ownCalls(this.env);
+    const { api, begin } = ownCalls(this.ctx.id, this.env);
     const { now, random } = api.world;
     const arm = (at: number): void => this.#arm(cluster, at);
     const { kv } = this.ctx.storage;

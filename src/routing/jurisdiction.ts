@@ -1,0 +1,91 @@
+import { type Env, isLocal } from "../http/env.ts";
+import { Problem } from "../http/problem.ts";
+import { MAIN } from "../http/scope.ts";
+import { jurisdictionAt } from "../transport/calls.ts";
+import type { NodeAddress } from "../transport/protocol.ts";
+import { isJurisdiction, type Jurisdiction, regionsWithin } from "./regions.ts";
+
+type Vars = Pick<Env, "JURISDICTION" | "LOCAL">;
+
+/** The bindings that lead to the nodes. */
+export type NodesEnv = Vars & Pick<Env, "NODES">;
+
+/** The variable `JURISDICTION`; null if it is not set. Throws the problem `misconfigured`. */
+export function jurisdictionOf({ JURISDICTION: text = "" }: Vars): Jurisdiction | null {
+  if (text === "") return null;
+  if (isJurisdiction(text)) return text;
+  const known = Object.keys(regionsWithin).join(", ");
+  throw new Problem("misconfigured", `JURISDICTION is "${text}"; it must be empty, or one of ${known}.`);
+}
+
+/** Throws a problem of this kind if a region is outside the jurisdiction. `source` is what has named the regions. */
+export function assertWithin(
+  env: Vars,
+  regions: readonly string[],
+  source: string,
+  kind: "misconfigured" | "invalid-body",
+): void {
+  const jurisdiction = jurisdictionOf(env);
+  if (jurisdiction === null) return;
+  const allowed: readonly string[] = regionsWithin[jurisdiction];
+  const outside = regions.find((region) => !allowed.includes(region));
+  if (outside === undefined) return;
+  const how = `Use only ${allowed.join(" and ")}; a region may have several nodes.`;
+  throw new Problem(
+    kind,
+    `${source} names "${outside}", which is outside the jurisdiction ${jurisdiction}. ${how}`,
+  );
+}
+
+/** The nodes and the deliverers in the jurisdiction. They throw the problem `misconfigured`. */
+export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inside(env.NODES, env);
+export const deliverersOf = (env: Env): DurableObjectNamespace => inside(env.DELIVERERS, env);
+
+function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamespace {
+  const jurisdiction = jurisdictionOf(env);
+  try {
+    return jurisdiction === null ? objects : objects.jurisdiction(jurisdiction);
+  } catch (error) {
+    // Plain workerd has no jurisdictions, and a project must run there with the variables of its deployment.
+    if (isLocal(env)) return objects;
+    throw error;
+  }
+}
+
+/** The nodes of `main` outside of all jurisdictions that keep the mark. Each has it, in case another loses its storage. */
+const markers = [1, 2, 3];
+
+/**
+ * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with a wrong variable
+ * would take `main` for a new cluster: see decision 26. Throws the problem `misconfigured` then, and `TransportError`.
+ */
+export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
+  if (empty.cluster === MAIN && markers.includes(empty.id)) await ask(env, empty, false);
+}
+
+/**
+ * Fixes the jurisdiction, if this node is the first of `main`. Without a jurisdiction, the node's own identity does that. Throws
+ * as `assertSameJurisdiction`.
+ */
+export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
+  if (node.cluster !== MAIN || node.id !== 1 || inForce(env) === "") return;
+  // All are asked before one is marked: an empty object may be a lost member of a cluster that runs.
+  for (const marks of [false, true]) for (const id of markers) await ask(env, { ...node, id }, marks);
+}
+
+/** The jurisdiction that the objects really are in; empty: none. */
+const inForce = (env: NodesEnv): string => (nodesOf(env) === env.NODES ? "" : (env.JURISDICTION ?? ""));
+
+async function ask(env: NodesEnv, marker: NodeAddress, marks: boolean): Promise<void> {
+  const own = inForce(env);
+  const found = await jurisdictionAt(env.NODES, marker, marks ? own : null);
+  if (found === null || found === own) return;
+  const detail =
+    found === ""
+      ? `This Worker's clusters were made without a jurisdiction. Remove JURISDICTION = "${own}"`
+      : `This Worker's clusters were made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
+  throw new Problem(
+    "misconfigured",
+    `${detail}, and they serve as before. To move them, restore a backup in a new Worker.`,
+  );
+}

@@ -1,0 +1,169 @@
+import { globSync, readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { Timberline } from "../../src/client/index.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
+import { groupsIn } from "../../src/wording/health.ts";
+import { Program } from "../cli/program.ts";
+import { Receiver } from "../streams/subscriptions/receiver.ts";
+import { type LocalCluster, useCluster } from "./local-cluster.ts";
+
+const entryPoint = fileURLToPath(new URL("worker/worker.ts", import.meta.url));
+const timing = { ELECTION_TIMEOUT_MS: "4000", HEARTBEAT_MS: "400" };
+
+/** The variables of a deployment. */
+const anywhere = { JURISDICTION: "", REGIONS: "weur,eeur,weur" };
+const eu = { JURISDICTION: "eu", REGIONS: "weur,eeur,weur" };
+const us = { JURISDICTION: "us", REGIONS: "wnam,enam,enam" };
+
+/** Every name and record of these tests has this text. */
+const secret = "patient";
+const subscription = `/v1/stream/__ds/subscriptions/${secret}s`;
+
+/** The status of an answer, and its `detail`. The Worker has these variables for this request, and with `isNew` no memory. */
+async function send({ url }: LocalCluster, vars: object, route: string, json?: object): Promise<string> {
+  const [method = "", path = ""] = route.split(" ");
+  const headers = { "Test-Variables": JSON.stringify(vars), "Content-Type": "application/json" };
+  const response = await fetch(url + path, { method, headers, body: json ? JSON.stringify(json) : null });
+  const { detail = "", error } = JSON.parse((await response.text()) || "{}");
+  return `${response.status} ${error?.message ?? detail}`.trim();
+}
+
+/** Requests of each kind, for logs of all groups. */
+const requests: readonly (readonly [string, object?])[] = [
+  ["GET /readyz"],
+  ["GET /v1/clusters/main"],
+  ["GET /metrics"],
+  ["GET /v1/clusters"],
+  ["GET /v1/logs"],
+  ["PUT /v1/clusters/main"],
+  [`PUT /v1/clusters/${secret}-new`],
+  [`PUT /v1/stream/${secret}`],
+  [`PUT ${subscription}`, { type: "pull-wake", pattern: secret, wake_stream: `wakes/${secret}` }],
+  ...[0, 1, 2, 3, 4, 5].map((n) => [`PUT /v1/logs/${secret}-${n}`] as const),
+  [`POST /v1/logs/${secret}-0/records`, { records: [{ data: secret }] }],
+];
+
+async function expectRefusals(local: LocalCluster, vars: object, reason: string): Promise<void> {
+  for (const [route, json] of requests)
+    await expect
+      .poll(() => send(local, vars, route, json), { message: route })
+      .toMatch(RegExp(`^500 .*${reason}`));
+}
+
+describe("a Worker with a jurisdiction", () => {
+  const objects = new Map<string, { readonly name: string; readonly jurisdiction: string }>();
+  const onLog = ({ message }: { readonly message: string }): void => {
+    if (!message.startsWith("object ")) return;
+    const { id, ...object } = JSON.parse(message.slice("object ".length));
+    objects.set(id, object);
+  };
+  const local = useCluster({ entryPoint, onLog, vars: { ...eu, ...timing, GROUPS: "2" } });
+  const reason = 'Set JURISDICTION = "eu" again';
+  const client = () => new Timberline({ url: local.url });
+  const namesIn = (where: string) =>
+    [...objects.values()].flatMap(({ name, jurisdiction }) => (jurisdiction === where ? [name] : [])).sort();
+
+  /** The jurisdictions of the objects whose files have the secret. */
+  function placesOfSecret(): readonly string[] {
+    const has = (id: string) =>
+      globSync(`${local.directory}/**/${id}.sqlite*`).some((file) => readFileSync(file).includes(secret));
+    return [...new Set([...objects].flatMap(([id, { jurisdiction }]) => (has(id) ? [jurisdiction] : [])))];
+  }
+
+  test("makes all nodes and deliverers there, also for a split, a new member and another cluster", async () => {
+    const receiver = await new Receiver().start();
+    onTestFinished(() => receiver.stop());
+    const webhook = { type: "webhook", pattern: secret, webhook: { url: receiver.url } };
+    expect(await send(local, {}, `PUT ${subscription}`, webhook)).toBe("201");
+    await client().log(secret).create();
+    await client().log(secret).append({ data: secret });
+    await expect.poll(() => receiver.received).not.toEqual([]);
+    expect(await send(local, {}, `DELETE ${subscription}`)).toBe("204");
+    await client()
+      .cluster()
+      .changeMembers({ add: [{ region: "eeur" }], remove: [3] }, { group: "8" });
+    await client().cluster().split();
+    const state = async () =>
+      groupsIn(await client().cluster().status()).map(
+        (group) => group.leader !== null && group.split === undefined,
+      );
+    await expect.poll(state, { interval: 200 }).toEqual([true, true, true]);
+    expect(await send(local, {}, `PUT /v1/clusters/${secret}`, { regions: ["eeur"] })).toBe("201");
+
+    const made = ["deliverer main", "node main~4/1", "node main~8/4", `node ${secret}/1`];
+    expect(namesIn("eu")).toEqual(expect.arrayContaining(made));
+    expect(namesIn("")).toEqual(["node main/1", "node main/2", "node main/3"]);
+    expect(placesOfSecret()).toEqual(["eu"]);
+  });
+
+  test("shows it in the status, and the doctor accepts two nodes in a region", async () => {
+    expect(await client().cluster().status()).toMatchObject({ name: "main", jurisdiction: "eu" });
+    const program = new Program(local.directory, { TIMBERLINE_URL: local.url });
+    expect((await program.run("status")).stdout).toMatch(/^main {2}jurisdiction eu {2}3 groups/);
+    expect((await program.run("doctor")).stdout).toMatch(
+      /^ok +regions +weur, eeur: in the jurisdiction eu\.$/m,
+    );
+  });
+
+  test("refuses regions outside of it, and a jurisdiction that it does not know", async () => {
+    const outside = 'names "enam", which is outside the jurisdiction eu. Use only weur and eeur;';
+    const before = objects.size;
+    expect(await send(local, {}, "PUT /v1/clusters/far", { regions: ["weur", "eeur", "enam"] })).toContain(
+      `400 The body ${outside}`,
+    );
+    expect(await send(local, {}, "POST /v1/clusters/main/members", { add: [{ region: "enam" }] })).toContain(
+      `400 The body ${outside}`,
+    );
+    expect(await send(local, { REGIONS: "weur,enam,wnam" }, "GET /v1/logs")).toContain(
+      `500 REGIONS ${outside}`,
+    );
+    expect(await send(local, { JURISDICTION: "EU" }, "GET /v1/logs")).toContain('500 JURISDICTION is "EU"');
+    expect(objects.size).toBe(before);
+  });
+
+  test("refuses to serve with another one or with none, and stores nothing outside", async () => {
+    for (const vars of [anywhere, us]) {
+      await expectRefusals(local, vars, reason);
+      // This isolate knows the cluster, and must still not call objects of that name.
+      expect(await send(local, vars, `GET /v1/clusters/${secret}/logs`)).toContain(reason);
+    }
+    expect(placesOfSecret()).toEqual(["eu"]);
+    expect([...namesIn(""), ...namesIn("us")].join()).not.toContain(secret);
+    expect((await client().log(secret).page()).records).toMatchObject([{ data: secret }]);
+  });
+
+  test("wins against a bootstrap that has not seen the mark", async () => {
+    const body = JSON.stringify(bootstrapIdentity("main", 1, ["weur"]));
+    const prepared = await fetch(`${local.url}/outside/prepare`, { method: "POST", body });
+    expect(await prepared.json()).toBe(false);
+  });
+
+  test("refuses in a new isolate too, even if the first mark is lost", async () => {
+    await fetch(`${local.url}/outside/lose`);
+    for (const vars of [anywhere, us]) await expectRefusals(local, { ...vars, isNew: true }, reason);
+    expect(placesOfSecret()).toEqual(["eu"]);
+    expect(await send(local, eu, `GET /v1/logs/${secret}`)).toBe("200");
+  });
+});
+
+describe("a Worker without a jurisdiction", () => {
+  const local = useCluster({ entryPoint, onLog: () => {}, vars: { ...anywhere, ...timing } });
+  const reason = "made without a jurisdiction. Remove JURISDICTION";
+
+  test("shows none, and refuses to serve with one, even if its first node is lost", async () => {
+    expect(await new Timberline({ url: local.url }).cluster().status()).not.toHaveProperty("jurisdiction");
+    await expectRefusals(local, { ...eu, isNew: true }, reason);
+    await fetch(`${local.url}/outside/lose`);
+    expect(await send(local, eu, "PUT /v1/clusters/main")).toContain(reason);
+    expect(await send(local, anywhere, "GET /v1/clusters/main")).toBe("200");
+  });
+});
+
+describe("a runtime without jurisdictions", () => {
+  const local = useCluster({ strict: false, nodes: 1, vars: { JURISDICTION: "eu", REGIONS: "weur" } });
+
+  test("runs a local cluster that has the variable", async () => {
+    expect(await send(local, {}, "PUT /v1/logs/a")).toBe("201");
+  });
+});

@@ -1,0 +1,55 @@
+/** A Worker whose objects say where they start, and whose variable `JURISDICTION` a request can replace. */
+
+import type { Env } from "../../../src/http/env.ts";
+import { isolate } from "../../../src/routing/isolate.ts";
+import { createApi } from "../../../src/routing/visit.ts";
+import { createWholeApp } from "../../../src/timberline.ts";
+import worker, { TimberlineDeliverer as Deliverer, TimberlineNode as Node } from "../../../src/worker.ts";
+
+function report(kind: string, { id }: DurableObjectState): void {
+  const { name, jurisdiction = "" } = id;
+  console.log(`object ${JSON.stringify({ name: `${kind} ${name}`, jurisdiction, id: id.toString() })}`);
+}
+
+/** The objects get a wrong variable, so a test sees that they don't follow it. */
+function misled({ id }: DurableObjectState, env: Env): Env {
+  return { ...env, JURISDICTION: "", ...(id.jurisdiction === "us" && { REGIONS: "wnam,enam,enam" }) };
+}
+
+export class TimberlineNode extends Node {
+  constructor(ctx: DurableObjectState, env: Env) {
+    super(ctx, misled(ctx, env));
+    report("node", ctx);
+  }
+
+  override async fetch(request: Request): Promise<Response> {
+    if (!request.url.endsWith("/lose")) return super.fetch(request);
+    await this.ctx.storage.deleteAll();
+    this.ctx.abort("a crash was asked for");
+    return new Response(null);
+  }
+}
+
+export class TimberlineDeliverer extends Deliverer {
+  constructor(ctx: DurableObjectState, env: Env) {
+    super(ctx, misled(ctx, env));
+    report("deliverer", ctx);
+  }
+}
+
+export default {
+  async fetch(request: Request, env: Env): Promise<Response> {
+    // Such a call goes to the first node of `main` outside of all jurisdictions.
+    const [, path] = request.url.split("/outside");
+    if (path !== undefined) {
+      const init = { method: "POST", body: await request.text() };
+      return env.NODES.getByName("main/1")
+        .fetch(`https://node${path}`, init)
+        .catch(() => new Response(null));
+    }
+    const { isNew, ...vars } = JSON.parse(request.headers.get("Test-Variables") ?? "{}");
+    // On Cloudflare, an isolate can keep its memory if a deployment changes only variables.
+    const app = isNew ? createWholeApp(createApi(isolate)) : worker;
+    return app.fetch(request, { ...env, ...vars });
+  },
+};
