@@ -93,6 +93,7 @@ export function createApp(api: Api): LazyApp {
   app.use(logRequests, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
   for (const addTo of modules) addTo(app, api);
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
+  app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
   app.onError((error, c) =>
     problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env)),

@@ -22,6 +22,8 @@ export interface Env extends AdmittingVars {
   readonly JWT_CLAIM?: string;
   /** Web origins whose pages may use the API, separated by commas, or `*`. */
   readonly CORS_ORIGINS?: string;
+  /** "on": `/mcp` serves the Model Context Protocol. */
+  readonly MCP?: string;
   /** How long a deleted cluster can be taken back, ms. */
   readonly ERASE_AFTER_MS?: string;
   /** Where scheduled backups go. */

@@ -307,7 +307,7 @@ export const problemTable = {
     status: 403,
     title: "Pages of this origin may not use the cluster",
     description:
-      "A local cluster without a secret serves pages of its own machine, under a name like `localhost`. A site with its own login serves its own pages. Both also serve the origins in `CORS_ORIGINS`. `detail` says which origin is missing there. Nothing happened.",
+      "A local cluster without a secret serves pages of its own machine, under a name like `localhost`. A site with its own login serves its own pages. `/mcp` serves no pages of other origins. All also serve the origins in `CORS_ORIGINS`. `detail` says which origin is missing there. Nothing happened.",
   },
   "route-not-found": {
     status: 404,

@@ -46,6 +46,7 @@ export const variableNames: readonly string[] = [
   "TRACE",
   "LOG_REQUESTS",
   "CORS_ORIGINS",
+  "MCP",
   "JWKS_URL",
   "JWT_ISSUER",
   "JWT_AUDIENCE",

@@ -13,7 +13,7 @@ import type { Api } from "../../routing/visit.ts";
 import { surveyGroups } from "../clusters/surveys.ts";
 
 /** The version of package.json. A test compares them. */
-const version = "1.0.0-rc.1";
+export const version = "1.0.0-rc.1";
 
 /** How long `/readyz` waits for the status of the nodes, ms. */
 const readyTimeoutMs = 2_000;

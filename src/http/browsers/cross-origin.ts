@@ -33,7 +33,7 @@ export const requestHeaders: readonly string[] = [
 export const problemHeaders: readonly string[] = ["Allow", "Retry-After", "WWW-Authenticate"];
 
 export const nativeFace: OpenFace = {
-  allowHeaders: [...requestHeaders, "If-Match"],
+  allowHeaders: [...requestHeaders, "If-Match", "MCP-Protocol-Version", "Mcp-Method", "Mcp-Name"],
   exposeHeaders: [
     ...problemHeaders,
     ...Object.keys({ ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs }),
