@@ -92,7 +92,7 @@ describe("a Worker with a jurisdiction", () => {
     expect(await send(local, {}, `PUT /v1/clusters/${secret}`, { regions: ["eeur"] })).toBe("201");
 
     const made = ["deliverer main", "node main~4/1", "node main~8/4", `node ${secret}/1`];
-    expect(namesIn("eu")).toEqual(expect.arrayContaining(made));
+    await expect.poll(() => namesIn("eu")).toEqual(expect.arrayContaining(made));
     expect(namesIn("")).toEqual(["node main/1", "node main/2", "node main/3"]);
     expect(placesOfSecret()).toEqual(["eu"]);
   });
