@@ -57,7 +57,7 @@ const markers = [1, 2, 3];
 
 /**
  * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with a wrong variable
- * would take `main` for a new cluster: see decision 26. Throws the problem `misconfigured` then, and `TransportError`.
+ * would take `main` for a new cluster: see decision 28. Throws the problem `misconfigured` then, and `TransportError`.
  */
 export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
   if (empty.cluster === MAIN && markers.includes(empty.id)) await ask(env, empty, false);

@@ -1,6 +1,6 @@
 /**
  * The Model Context Protocol over HTTP, as far as a server with tools and without state needs it: one message in each POST, and one
- * answer in JSON. Decision 27 says why no library does this.
+ * answer in JSON. Decision 29 says why no library does this.
  */
 import type { Context, Hono } from "hono";
 import { authenticate, type Grant } from "../../http/auth/auth.ts";

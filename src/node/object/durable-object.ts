@@ -39,7 +39,7 @@ const endedFull = new Set<string>();
  */
 const stoppedByLimit = new Set<string>();
 
-/** The key of the mark in an object that stands for a cluster in a jurisdiction: see decision 26. */
+/** The key of the mark in an object that stands for a cluster in a jurisdiction: see decision 28. */
 const JURISDICTION = "jurisdiction";
 
 export interface NodeEnv extends Partial<NodeVars> {
