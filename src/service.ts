@@ -2,7 +2,7 @@ import { RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
 import type { Appended, AppendOptions } from "./client/appending.ts";
 import type { LogRecord, RecordInput } from "./client/codec.ts";
 import type { Log } from "./client/log.ts";
-import type { Page, PageOptions } from "./client/reading.ts";
+import type { Page, PageOptions, ReadOptions } from "./client/reading.ts";
 import type { Env } from "./http/env.ts";
 import { client, serveOwn } from "./own-client.ts";
 
@@ -10,7 +10,7 @@ import { client, serveOwn } from "./own-client.ts";
 export type RemoteJson = null | boolean | number | string | object;
 
 /** `from`: where to begin; by default the earliest record. `waitMs`: how long `next` waits for records; by default 20,000. */
-export type FollowOptions = Pick<PageOptions, "from" | "waitMs">;
+export type FollowOptions = Pick<ReadOptions, "from"> & Pick<PageOptions, "waitMs">;
 
 /**
  * The logs of the cluster `main` for the account's other Workers, through a service binding. They need no token, and may do
@@ -32,7 +32,7 @@ export class TimberlineService extends WorkerEntrypoint<Env> {
   }
 
   /** One page of records, from `from` up to a limit. The page's `next` is where the next page begins. */
-  read(log: string, options?: Omit<PageOptions, "signal">): Promise<Page<RemoteJson>> {
+  read(log: string, options?: Omit<PageOptions, "signal">): Promise<Page<RemoteJson, RemoteJson>> {
     return this.#log(log).page(options);
   }
 
@@ -70,7 +70,11 @@ export class FollowedLog extends RpcTarget {
   }
 
   async #next(): Promise<readonly LogRecord<RemoteJson>[] | null> {
-    const { records, next, closed } = await this.#log.page(this.#options);
+    const { records, next, closed, snapshot } = await this.#log.page(this.#options);
+    if (snapshot)
+      throw new TypeError(
+        "`follow` gives only records. Get the snapshot with `read`, and follow from its `next`.",
+      );
     this.#options = { ...this.#options, from: next };
     return closed && records.length === 0 ? null : records;
   }

@@ -3,6 +3,7 @@ import type { ProblemName } from "../../src/http/problem-table.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/http/records-in/append-body.ts";
 import { PAGE_RECORDS_MAX } from "../../src/http/records-out/read-parameters.ts";
 import {
+  APP_SNAPSHOT_BYTES_MAX,
   BATCH_BYTES_MAX,
   BATCH_RECORDS_MAX,
   CONSUMER_NAME_LENGTH_MAX,
@@ -54,6 +55,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["records in a batch", count(BATCH_RECORDS_MAX), "too-large"],
     ["messages in a JSON body of Durable Streams", count(MESSAGES_MAX), "too-large"],
     ["the body of an append in JSON or NDJSON", mebibytes(JSON_BODY_BYTES_MAX), "too-large"],
+    ["the value of [a snapshot](snapshots.md)", mebibytes(APP_SNAPSHOT_BYTES_MAX), "too-large"],
     ["levels of a JSON value", count(JSON_DEPTH_MAX), "invalid-body"],
   ],
   "Names and settings": [

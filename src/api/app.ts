@@ -28,6 +28,11 @@ const modules = [
     closeLog: `post ${log}/close`,
     deleteLog: `delete ${log}`,
   }),
+  routesIn(() => import("./logs/app-snapshot.ts"), "logs", {
+    putSnapshot: `put ${log}/snapshot`,
+    getSnapshot: `get ${log}/snapshot`,
+    deleteSnapshot: `delete ${log}/snapshot`,
+  }),
   routesIn(() => import("./logs/append.ts"), "records", { appendRecords: `post ${log}/records` }),
   routesIn(() => import("./logs/read.ts"), "records", { readRecords: `get ${log}/records` }),
   routesIn(() => import("./logs/export.ts"), "records", { exportRecords: `get ${log}/export` }),
@@ -136,7 +141,9 @@ function candidates(path: string): readonly string[] {
 
 /** A slash in a log's name is written %2F. */
 function escaped(path: string): string {
-  const parts = /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|consumers(?:\/[^/]*)?))?$/.exec(path);
+  const parts = /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|snapshot|consumers(?:\/[^/]*)?))?$/.exec(
+    path,
+  );
   if (parts === null) return path;
   const [, before = "", name = "", after = ""] = parts;
   return `${before}${name.replaceAll("/", "%2F")}${after}`;

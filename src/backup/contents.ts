@@ -1,4 +1,12 @@
-import { CONSUMER_PREFIX, decodeConsumer, decodeLimits, hasLimits, type Limits } from "../log/documents.ts";
+import {
+  APP_SNAPSHOT_KEY,
+  CONSUMER_PREFIX,
+  decodeAppSnapshot,
+  decodeConsumer,
+  decodeLimits,
+  hasLimits,
+  type Limits,
+} from "../log/documents.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import { firstSlotOf, holds } from "../log/slot.ts";
@@ -35,6 +43,8 @@ export interface FoundLog {
   readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
+  /** The index of the row that holds its snapshot; null: it has none. */
+  readonly snapshotRow: number | null;
   /** The records that come from its archive, in order. */
   readonly archived: readonly Span[];
 }
@@ -63,7 +73,7 @@ export const lifeKey = (group: string, id: LogId): string => `${group} ${id}`;
 
 /**
  * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs and consumers, not for
- * records.
+ * records or snapshots.
  */
 export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Promise<Contents> {
   const lives = new Map<string, Life>();
@@ -125,6 +135,8 @@ class Life {
   /** The documents that are not consumers, by key. */
   readonly documents = new Map<string, Uint8Array>();
   readonly #consumers = new Map<string, Seq>();
+  /** The rows that store a snapshot, or delete it (`before` is null). */
+  readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
   #deleted = false;
   /** Where the records end at the moment. Null: the life has no rows before the moment. */
@@ -157,10 +169,13 @@ class Life {
     return isSystemLog(name) ? end.slots.from === 0 : holds(end.slots, { name, state });
   }
 
-  add({ entry }: LogRow, late: boolean): void {
+  add({ entry, index }: LogRow, late: boolean): void {
     if (entry.kind === "document") {
       if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
-      this.#document(entry);
+      if (entry.key !== APP_SNAPSHOT_KEY || isSystemLog(this.name)) this.#document(entry);
+      else if (entry.value !== null)
+        this.#snapshots.push({ index, before: decodeAppSnapshot(entry.value).before });
+      else if (!late) this.#snapshots.push({ index, before: null });
       return;
     }
     this.#place(entry, late);
@@ -214,7 +229,10 @@ class Life {
     const tail = toSeq(this.#end ?? this.#next);
     const facts = { deleted: this.#deleted, isCut: this.#next < Number.POSITIVE_INFINITY };
     const rest = { closedBy: this.#closedBy, consumers: this.#consumers, archived: this.#archived };
-    return { group, id, name, state, tail, timestamp: this.#timestamp, ...facts, ...rest };
+    // A snapshot that was stored after the moment is true too, unless it covers records from after the moment.
+    const last = this.#snapshots.findLast(({ before }) => (before ?? 0) <= tail);
+    const snapshotRow = last === undefined || last.before === null ? null : last.index;
+    return { group, id, name, state, tail, timestamp: this.#timestamp, snapshotRow, ...facts, ...rest };
   }
 }
 

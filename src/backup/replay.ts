@@ -1,3 +1,4 @@
+import { decodeAppSnapshot } from "../log/documents.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeRecords, encodeRecords } from "../log/records.ts";
@@ -29,7 +30,7 @@ export interface ReplayOptions {
 /**
  * The steps that restore logs from a backup. `read` begins to read the backup. Each log gets its records in order, and a fork
  * begins once its source has the shared records. Archived records can come after newer ones. So a row that comes too early is
- * left out, and the backup is read again. Logs are finished only at the end, because finishing a source may remove records that
+ * left out, and the backup is read again. Snapshots need a pass of their own, after the records. Logs are finished only at the end, because finishing a source may remove records that
  * its forks need.
  */
 export async function* stepsOf(
@@ -41,16 +42,26 @@ export async function* stepsOf(
   do {
     const { taken } = replay;
     replay.leftOut.clear();
-    let group = "";
-    for await (const part of read()) {
-      if (part.kind === "head") group = part.cluster;
-      for (const row of logRowsOf(part)) yield* replay.row(group, row);
-    }
+    yield* pass(read(), (group, row) => replay.row(group, row));
     if (replay.leftOut.size > 0 && replay.taken === taken)
       throw new BackupError("damaged", "It lacks records.");
   } while (replay.leftOut.size > 0);
   for (const target of selection.targets) yield* replay.reach(target);
+  if (selection.targets.some(({ log }) => log.snapshotRow !== null))
+    yield* pass(read(), (group, row) => replay.snapshot(group, row));
   for (const target of selection.targets) yield* replay.finish(target);
+}
+
+/** Reads a backup once, and gives the steps for each of its rows. */
+async function* pass(
+  parts: AsyncIterable<Part>,
+  stepsFor: (group: string, row: LogRow) => Iterable<RestoreCommand>,
+): AsyncGenerator<RestoreCommand> {
+  let group = "";
+  for await (const part of parts) {
+    if (part.kind === "head") group = part.cluster;
+    for (const row of logRowsOf(part)) yield* stepsFor(group, row);
+  }
 }
 
 class Replay {
@@ -94,6 +105,14 @@ class Replay {
     this.taken += 1;
     if (end <= (this.#options.tails.get(target.name) ?? 0)) return;
     yield this.#step(target, { kind: "batch", start, count, records, producer, timestamp: entry.timestamp });
+  }
+
+  /** The step for a row, if that row holds the snapshot of a log to restore. */
+  *snapshot(group: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
+    const target = this.#sources.get(lifeKey(group, log))?.target;
+    if (target?.log.snapshotRow !== index || target.log.deleted) return;
+    if (entry.kind === "document" && entry.value !== null)
+      yield this.#step(target, { kind: "snapshot", ...decodeAppSnapshot(entry.value) });
   }
 
   #tailOf(target: Target): Seq {

@@ -2,7 +2,7 @@ import { text } from "node:stream/consumers";
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import type { Region } from "../client/cluster-status.ts";
 import { parseDuration } from "../client/options.ts";
-import type { Position } from "../client/reading.ts";
+import type { Start } from "../client/reading.ts";
 import { instantOf } from "../http/instant.ts";
 import { groupCounts } from "../log/slot.ts";
 import { elsewhere, places } from "../wording/settings.ts";
@@ -192,12 +192,12 @@ export function name(text: string): string {
 }
 
 /** Reads a place in a log. */
-export function position(text: string): Position {
-  if (text === "earliest" || text === "tail") return text;
+export function position(text: string): Start {
+  if (text === "earliest" || text === "tail" || text === "snapshot") return text;
   if (/^-?\d+$/.test(text)) return text.startsWith("-") ? { last: whole()(text.slice(1)) } : whole()(text);
   if (text.startsWith("time:")) return { time: instant(text.slice("time:".length)) };
   throw new InvalidArgumentError(
-    "It is a sequence number, earliest, tail, -N for the last N records, or time:2026-01-31T08:00Z.",
+    "It is a sequence number, earliest, tail, snapshot, -N for the last N records, or time:2026-01-31T08:00Z.",
   );
 }
 

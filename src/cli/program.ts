@@ -12,6 +12,7 @@ import { groups } from "./commands/groups.ts";
 import { logs } from "./commands/logs.ts";
 import { members, recover, transfer } from "./commands/members.ts";
 import { read, tail } from "./commands/read.ts";
+import { snapshot } from "./commands/snapshot.ts";
 import { doctor, status } from "./commands/status.ts";
 import { subscriptions } from "./commands/subscriptions.ts";
 import { tenants, token } from "./commands/tenants.ts";
@@ -27,6 +28,7 @@ const timberline = group("A replicated log on Cloudflare Durable Objects.", {
   export: exportLog,
   import: importLog,
   logs,
+  snapshot,
   consumers,
   subscriptions,
   status,

@@ -228,7 +228,7 @@ export class Cluster {
 export interface Limits {
   /** Each batch counts as one append. All appends of one second may come in a burst. */
   readonly appendsPerSecond: number | null;
-  /** Records that can still be read, and 1 KiB for each log and each consumer. */
+  /** Records that can still be read, snapshots, and 1 KiB for each log, consumer and snapshot. */
   readonly bytes: number | null;
   /** Logs that exist. */
   readonly logs: number | null;

@@ -1,4 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import type { Call } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
 
 /** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
@@ -32,6 +33,43 @@ export type RecordInput<Json = unknown> = WithHeaders &
 /** A record as the API gives it. */
 export interface WireRecord extends Omit<LogRecord, "bytes"> {
   readonly base64?: string;
+}
+
+/** The state of an application at a place in its log. It has the form in which it was saved: one of `json`, `data` and `bytes`. */
+export interface Snapshot<State = unknown> extends Pick<LogRecord<State>, "json" | "data" | "bytes"> {
+  /** Tells a snapshot from a record. */
+  readonly isSnapshot: true;
+  /** The value is the state that the records before this one result in. */
+  readonly before: number;
+  /** When it was saved, ms since the epoch. */
+  readonly timestamp: number;
+}
+
+/** The value of a snapshot: JSON, a text or bytes. The log's schema is not for it. */
+export type SnapshotInput =
+  | { readonly json: unknown }
+  | { readonly data: string }
+  | { readonly bytes: Uint8Array };
+
+/** A snapshot as the API gives it. */
+export interface WireSnapshot extends Omit<Snapshot, "isSnapshot" | "bytes"> {
+  readonly base64?: string;
+}
+
+/** The body that saves a snapshot. Throws a `TypeError` unless the value has exactly one form. */
+export function encodeSnapshot(value: SnapshotInput): Required<Pick<Call, "headers" | "body">> {
+  const { json, data, bytes } = ofOneForm(value as Partial<LogRecord>, "A snapshot");
+  const type = bytes ? "application/octet-stream" : data === undefined ? "application/json" : "text/plain";
+  return { headers: { "Content-Type": type }, body: bytes ?? data ?? JSON.stringify(json) };
+}
+
+export function decodeSnapshot<State>({ base64, ...snapshot }: WireSnapshot): Snapshot<State> {
+  return {
+    ...snapshot,
+    isSnapshot: true,
+    json: snapshot.json as State,
+    ...(base64 && { bytes: fromBase64(base64) }),
+  };
 }
 
 /** The schema of a log, if it has one. It checks each value in both directions. */
@@ -70,12 +108,13 @@ export async function decode<Out>(
   );
 }
 
-/** Decodes pages, and skips empty ones. If a record does not fit the schema, the reader first gets all records before it. */
+/** Decodes pages, and skips empty ones. A snapshot is a page of its own. If a record does not fit the schema, the reader first gets all records before it. */
 export async function* decodePages<Out>(
   schema: Schema<unknown, Out>,
-  pages: AsyncIterable<{ readonly records: readonly WireRecord[] }>,
-): AsyncGenerator<readonly LogRecord<Out>[], void, undefined> {
-  for await (const { records } of pages) {
+  pages: AsyncIterable<{ readonly records: readonly WireRecord[]; readonly snapshot?: WireSnapshot | null }>,
+): AsyncGenerator<readonly (LogRecord<Out> | Snapshot)[], void, undefined> {
+  for await (const { records, snapshot } of pages) {
+    if (snapshot) yield [decodeSnapshot(snapshot)];
     const page = await decode(schema, records).catch(() => null);
     // One by one, the first record that does not fit throws in its turn.
     if (page === null) for (const record of records) yield decode(schema, [record]);
@@ -87,10 +126,14 @@ export async function* decodePages<Out>(
  * The JSON text of a record. Other fields are left out, so a record that was read can be appended again. Throws a `TypeError`
  * here, because the API's refusal would use other field names.
  */
-function encoded({ json, data, bytes, headers }: Partial<LogRecord>): string {
-  if ([json, data, bytes].filter((form) => form !== undefined).length !== 1)
-    throw new TypeError("A record needs exactly one of json, data and bytes.");
+function encoded(record: Partial<LogRecord>): string {
+  const { json, data, bytes, headers } = ofOneForm(record, "A record");
   return JSON.stringify({ json, data, base64: bytes && toBase64(bytes), headers });
+}
+
+function ofOneForm(value: Partial<LogRecord>, called: string): Partial<LogRecord> {
+  if ([value.json, value.data, value.bytes].filter((form) => form !== undefined).length === 1) return value;
+  throw new TypeError(`${called} needs exactly one of json, data and bytes.`);
 }
 
 function decoded<Out>({ base64, ...record }: WireRecord, json: Out): LogRecord<Out> {

@@ -26,16 +26,25 @@ export type {
   GroupSummary,
   Region,
 } from "./cluster-status.ts";
-export type { LogRecord, RecordInput } from "./codec.ts";
+export type { LogRecord, RecordInput, Snapshot, SnapshotInput } from "./codec.ts";
 export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
 export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
-export type { ForkOptions, Log, LogChanged } from "./log.ts";
+export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export type { LogCreated, LogDescription, LogSettings, Retention } from "./log-description.ts";
 export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";
-export type { Page, PageOptions, Position, ReadOptions, Records } from "./reading.ts";
+export type {
+  FromSnapshot,
+  Page,
+  PageOptions,
+  Position,
+  ReadOptions,
+  Records,
+  SnapshotOrRecord,
+  Start,
+} from "./reading.ts";
 export type {
   Subscription,
   SubscriptionListed,

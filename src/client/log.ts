@@ -5,7 +5,18 @@ import {
   type ProducerBatch,
   type ProducerPool,
 } from "./appending.ts";
-import { decode, decodePages, encodeBatch, type RecordInput, type Schema } from "./codec.ts";
+import {
+  decode,
+  decodePages,
+  decodeSnapshot,
+  encodeBatch,
+  encodeSnapshot,
+  type RecordInput,
+  type Schema,
+  type Snapshot,
+  type SnapshotInput,
+  type WireSnapshot,
+} from "./codec.ts";
 import { type Connection, type History, logPath } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
@@ -14,11 +25,15 @@ import type { Signalled } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
 import {
   consistencyQuery,
+  type FromSnapshot,
   type Page,
   type PageOptions,
+  pageOfLoop,
   type ReadOptions,
   Records,
   readPages,
+  type SnapshotOrRecord,
+  type Start,
   wirePage,
 } from "./reading.ts";
 import { Tail, type TailOptions } from "./tailing.ts";
@@ -72,17 +87,28 @@ export class Log<In = unknown, Out = In> {
    * One page of records, from `from` up to a limit. The page's `next` is where the next page begins.
    * @example const { records, next } = await log.page({ from: { last: 10 } });
    */
-  async page(options: PageOptions = {}): Promise<Page<Out>> {
-    const page = await wirePage(this.#connection, this.#path("records"), options);
-    return { ...page, records: await decode(this.#schema, page.records) };
+  async page<State = unknown>(options: PageOptions = {}): Promise<Page<Out, State>> {
+    const { snapshot, ...page } = await wirePage(this.#connection, this.#path("records"), options);
+    const records = await decode(this.#schema, page.records);
+    return { ...page, records, ...(snapshot && { snapshot: decodeSnapshot<State>(snapshot) }) };
   }
 
   /**
    * Reads the records from `from` up to `until`, but none that are appended after the reading has begun.
    * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
    */
-  read(options: ReadOptions = {}): Records<Out> {
-    const pageAt = (place: ReadOptions) => wirePage(this.#connection, this.#path("records"), place);
+  read(options?: ReadOptions): Records<Out>;
+  /**
+   * Reads the log's snapshot, if it has one, and then the records after it. If a trim passes the loop, the newer snapshot comes
+   * next. Throws `trimmed` if no snapshot covers the trimmed records.
+   * @example
+   * let count = 0;
+   * for await (const item of log.read<number>({ from: "snapshot" })) count = item.isSnapshot ? item.json : count + 1;
+   */
+  read<State = unknown>(options: FromSnapshot<ReadOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
+  read(options: ReadOptions<Start> = {}): Records<Out, unknown> {
+    const pageAt = (place: PageOptions) =>
+      pageOfLoop(this.#connection, this.#path("records"), options.from, place);
     const pages = (signal: AbortSignal) => readPages({ ...options, signal }, pageAt);
     return new Records((signal) => decodePages(this.#schema, pages(signal)), options.signal);
   }
@@ -93,9 +119,50 @@ export class Log<In = unknown, Out = In> {
    * read the log.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
-  tail(options: TailOptions = {}): Records<Out> {
+  tail(options?: TailOptions): Records<Out>;
+  /**
+   * Follows the log from its snapshot on. It gives snapshots and records as `read` does.
+   * @example for await (const item of log.tail({ from: "snapshot" })) console.log(item.isSnapshot, item.json);
+   */
+  tail<State = unknown>(options: FromSnapshot<TailOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
+  tail(options: TailOptions<Start> = {}): Records<Out, unknown> {
     const tail = (signal: AbortSignal) => new Tail(this.#connection, this.#path("records"), options, signal);
     return new Records((signal) => decodePages(this.#schema, tail(signal).pages()), options.signal);
+  }
+
+  /**
+   * Saves the state that the records before `before` result in: at most 1 MiB. If the log has a snapshot at that place or a later
+   * one, it keeps it. Throws `beyond-tail`, and `trimmed` if the records from `before` on are not all there.
+   * @example await log.saveSnapshot(1_000, { json: { count: 1_000 } }, { trim: true });
+   */
+  async saveSnapshot(
+    before: number,
+    value: SnapshotInput,
+    { trim, signal }: SnapshotOptions = {},
+  ): Promise<SnapshotSaved> {
+    const call = { method: "PUT", path: this.#path("snapshot"), query: { before, trim }, signal };
+    return this.#connection.json({ ...call, ...encodeSnapshot(value), isRepeatable: true });
+  }
+
+  /**
+   * The log's snapshot; null if it has none.
+   * @example const count = (await log.snapshot<number>())?.json;
+   */
+  async snapshot<State = unknown>(
+    options: Pick<ReadOptions, "consistency" | "signal"> = {},
+  ): Promise<Snapshot<State> | null> {
+    const query = consistencyQuery(this.#connection, options.consistency);
+    const call = { path: this.#path("snapshot"), query, signal: options.signal };
+    const { snapshot } = await this.#connection.json<{ readonly snapshot: WireSnapshot | null }>(call);
+    return snapshot && decodeSnapshot(snapshot);
+  }
+
+  /**
+   * Deletes the log's snapshot. The request is not repeated after a lost answer: there may be a new snapshot by then.
+   * @example await log.deleteSnapshot();
+   */
+  deleteSnapshot(options: Signalled = {}): Promise<void> {
+    return this.#connection.ask("DELETE", this.#path("snapshot"), options);
   }
 
   /**
@@ -206,6 +273,20 @@ export class Log<In = unknown, Out = In> {
   #path(below?: string): string {
     return logPath(this.name, below);
   }
+}
+
+/** What else happens when a snapshot is saved. */
+export interface SnapshotOptions extends Signalled {
+  /** Then drop the records before the snapshot. That can't be undone. @default false */
+  readonly trim?: boolean | undefined;
+}
+
+/** The answer to `saveSnapshot`. */
+export interface SnapshotSaved {
+  /** The place of the log's snapshot now. */
+  readonly before: number;
+  /** False: the log had a snapshot at this place or a later one, maybe from an earlier attempt, and keeps it. */
+  readonly stored: boolean;
 }
 
 /** Which records a fork begins with. */

@@ -1,5 +1,6 @@
-import type { LogRecord, WireRecord } from "./codec.ts";
+import type { LogRecord, Snapshot, WireRecord, WireSnapshot } from "./codec.ts";
 import type { Call, Connection, Query } from "./connection.ts";
+import { isProblem } from "./errors.ts";
 
 /** A place in a log: a sequence number, an end of the log, the last N records, or a time (ms since the epoch). */
 export type Position =
@@ -9,10 +10,21 @@ export type Position =
   | { readonly last: number }
   | { readonly time: number | Date };
 
+/** Where reading begins: at a place, or with the log's snapshot and the records after it. */
+export type Start = Position | "snapshot";
+
+/** These options, for a loop that begins with the log's snapshot. */
+export type FromSnapshot<Options> = Omit<Options, "from" | "until"> & { readonly from: "snapshot" };
+
+/** What a loop from the snapshot gets: a snapshot, which replaces the state so far, or the next record. */
+export type SnapshotOrRecord<State, Json> =
+  | Snapshot<State>
+  | (LogRecord<Json> & { readonly isSnapshot?: undefined });
+
 /** Which records are read, and how fresh they must be. */
-export interface ReadOptions {
+export interface ReadOptions<From = Position> {
   /** Where to begin. @default "earliest" */
-  readonly from?: Position;
+  readonly from?: From;
   /** Where to end: no record at or after this sequence number is read. @default the log's tail */
   readonly until?: number;
   /**
@@ -27,7 +39,7 @@ export interface ReadOptions {
 }
 
 /** How long a page is, and how long it waits for its first record. */
-export interface PageOptions extends ReadOptions {
+export interface PageOptions extends ReadOptions<Start> {
   /** The most records in the page. @default 1_000 */
   readonly limit?: number;
   /**
@@ -40,7 +52,9 @@ export interface PageOptions extends ReadOptions {
 }
 
 /** Records, and where the next ones are. */
-export interface Page<Json = unknown> {
+export interface Page<Json = unknown, State = unknown> {
+  /** Only in a page from `"snapshot"`, if the log has one: the state before the records. */
+  readonly snapshot?: Snapshot<State>;
   /** In the order of the log. */
   readonly records: readonly LogRecord<Json>[];
   /** Where the next page begins. */
@@ -54,7 +68,8 @@ export interface Page<Json = unknown> {
 }
 
 /** A page as the API gives it. */
-export interface WirePage extends Omit<Page, "records"> {
+export interface WirePage extends Omit<Page, "records" | "snapshot"> {
+  readonly snapshot?: WireSnapshot | null;
   readonly records: readonly WireRecord[];
 }
 
@@ -72,8 +87,31 @@ export function wirePage(connection: Connection, path: string, options: PageOpti
   });
 }
 
-/** A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was appended. */
-export interface LinesPage extends Omit<Page, "records" | "complete"> {
+/**
+ * A page of a loop that began at `start`. If a loop from the snapshot finds its next records trimmed, it gets the newer
+ * snapshot instead.
+ */
+export async function pageOfLoop(
+  connection: Connection,
+  path: string,
+  start: Start | undefined,
+  options: PageOptions,
+): Promise<WirePage> {
+  try {
+    return await wirePage(connection, path, options);
+  } catch (error) {
+    if (start !== "snapshot" || options.from === start || !isProblem(error, "trimmed")) throw error;
+    // A node that lags may still have an older snapshot, so this read is linearizable.
+    const { until: _, consistency: __, ...rest } = options;
+    const page = await wirePage(connection, path, { ...rest, from: start });
+    // Without a snapshot, these are the records of a new log with the same name. They don't continue the loop's state.
+    if (!page.snapshot) throw error;
+    return page;
+  }
+}
+
+/** A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was appended. A snapshot is the first line. */
+export interface LinesPage extends Omit<Page, "records" | "complete" | "snapshot"> {
   readonly records: readonly string[];
 }
 
@@ -115,16 +153,16 @@ function callOf(connection: Connection, path: string, accept: string, options: P
 }
 
 /** A position as the parameter `from`. */
-function fromParameter(position: Position): string {
+function fromParameter(position: Start): string {
   if (typeof position !== "object") return String(position);
   return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
 }
 
 /** Pages up to `until`, but not beyond the tail that the log has when the reading begins. `pageAt` asks for one page. */
-export async function* readPages<Options extends ReadOptions, Found extends Pick<Page, "next" | "tail">>(
-  options: Options,
-  pageAt: (options: Options) => Promise<Found>,
-): AsyncGenerator<Found, void, undefined> {
+export async function* readPages<
+  Options extends ReadOptions<Start>,
+  Found extends Pick<Page, "next" | "tail">,
+>(options: Options, pageAt: (options: Options) => Promise<Found>): AsyncGenerator<Found, void, undefined> {
   let page = await pageAt(options);
   const until = Math.min(options.until ?? page.tail, page.tail);
   yield page;
@@ -135,18 +173,18 @@ export async function* readPages<Options extends ReadOptions, Found extends Pick
 }
 
 /** Pages of records. An abort of the signal ends them at once, and closes their connections. */
-type Pages<Json> = (signal: AbortSignal) => AsyncGenerator<readonly LogRecord<Json>[], void, undefined>;
+type Pages<Item> = (signal: AbortSignal) => AsyncGenerator<readonly Item[], void, undefined>;
 
 /** Records for `for await`, or as a `ReadableStream`. Each use reads from the beginning again. */
-export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
-  readonly #iterate: () => PagedIterator<Json>;
+export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item> {
+  readonly #iterate: () => PagedIterator<Item>;
 
   /** `signal` comes from the caller. Its abort also ends the reading. */
-  constructor(begin: Pages<Json>, signal?: AbortSignal) {
+  constructor(begin: Pages<Item>, signal?: AbortSignal) {
     this.#iterate = () => new PagedIterator(begin, signal);
   }
 
-  [Symbol.asyncIterator](): AsyncIterableIterator<LogRecord<Json>, undefined, undefined> {
+  [Symbol.asyncIterator](): AsyncIterableIterator<Item, undefined, undefined> {
     return this.#iterate();
   }
 
@@ -154,7 +192,7 @@ export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
    * The records as a `ReadableStream`. It asks for a record only when its reader wants one.
    * @example const reader = log.tail().stream().getReader();
    */
-  stream(): ReadableStream<LogRecord<Json>> {
+  stream(): ReadableStream<Item> {
     const records = this.#iterate();
     return new ReadableStream(
       {
@@ -172,21 +210,21 @@ export class Records<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 }
 
-type Result<Json> = IteratorResult<LogRecord<Json>, undefined>;
+type Result<Item> = IteratorResult<Item, undefined>;
 
 /**
  * Gives the records of pages one by one. A generator would cost several times as much for each record, and could not be stopped
  * while it waits.
  */
-class PagedIterator<Json> implements AsyncIterableIterator<LogRecord<Json>, undefined, undefined> {
+class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, undefined> {
   readonly #stop = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #pages: ReturnType<Pages<Json>>;
-  #page: readonly LogRecord<Json>[] = [];
+  readonly #pages: ReturnType<Pages<Item>>;
+  #page: readonly Item[] = [];
   #at = 0;
   #turning: Promise<boolean> | null = null;
 
-  constructor(begin: Pages<Json>, signal?: AbortSignal) {
+  constructor(begin: Pages<Item>, signal?: AbortSignal) {
     const stopped = this.#stop.signal;
     this.#signal = signal === undefined ? stopped : AbortSignal.any([signal, stopped]);
     this.#pages = begin(this.#signal);
@@ -196,7 +234,7 @@ class PagedIterator<Json> implements AsyncIterableIterator<LogRecord<Json>, unde
     return this;
   }
 
-  next(): Promise<Result<Json>> {
+  next(): Promise<Result<Item>> {
     const record = this.#page[this.#at];
     if (record === undefined || this.#signal.aborted) return this.#later();
     this.#at += 1;
@@ -204,13 +242,13 @@ class PagedIterator<Json> implements AsyncIterableIterator<LogRecord<Json>, unde
   }
 
   /** Also ends a `next` that waits. */
-  async return(): Promise<Result<Json>> {
+  async return(): Promise<Result<Item>> {
     this.#stop.abort();
     await this.#pages.return();
     return { done: true, value: undefined };
   }
 
-  async #later(): Promise<Result<Json>> {
+  async #later(): Promise<Result<Item>> {
     try {
       this.#turning ??= this.#turn();
       if (await this.#turning) return this.next();

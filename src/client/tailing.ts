@@ -8,16 +8,22 @@ import {
   consistencyQuery,
   type PageOptions,
   type Position,
+  pageOfLoop,
   type ReadOptions,
+  type Start,
   type WirePage,
-  wirePage,
 } from "./reading.ts";
 import { Socket, webSocketOf } from "./socket.ts";
 
 /** Where a tail begins, and by which connection. */
-export interface TailOptions extends Pick<ReadOptions, "consistency" | "signal"> {
+export interface TailOptions<From = Position> extends Pick<ReadOptions, "consistency" | "signal"> {
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
-  readonly from?: Position;
+  readonly from?: From;
+  /**
+   * Called once, when the loop has handled everything that the log had when the tail began. That happens in an empty log too.
+   * @default none
+   */
+  readonly onCaughtUp?: () => void;
   /**
    * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other kinds.
    * @default the first that works of "websocket", "events" and "poll"
@@ -28,7 +34,7 @@ export interface TailOptions extends Pick<ReadOptions, "consistency" | "signal">
 /** How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long polls). */
 type Way = "websocket" | "events" | "poll";
 
-type Pages<End> = AsyncGenerator<Pick<WirePage, "records">, End, undefined>;
+type Pages<End> = AsyncGenerator<Pick<WirePage, "records" | "snapshot">, End, undefined>;
 
 /** The stored bytes of a page. It is small, so that it also arrives over a slow or unreliable connection. */
 const pageBytes = 65_536;
@@ -53,7 +59,7 @@ const followers = { websocket: followSocket, events: followEvents };
 export class Tail {
   readonly #connection: Connection;
   readonly #path: string;
-  readonly #options: TailOptions;
+  readonly #options: TailOptions<Start>;
   readonly #signal: AbortSignal;
   /** The ways that this tail tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
   readonly #ways: readonly Way[];
@@ -63,9 +69,11 @@ export class Tail {
   /** The first record that is not read yet. */
   #next = 0;
   #failures = 0;
+  /** The log's tail when this tail began. Infinite once the reader has caught up with it. */
+  #catchUpTo = 0;
 
   /** Throws a `TypeError` if this runtime does not have the way that the options force. */
-  constructor(connection: Connection, path: string, options: TailOptions, signal: AbortSignal) {
+  constructor(connection: Connection, path: string, options: TailOptions<Start>, signal: AbortSignal) {
     this.#connection = connection;
     this.#path = path;
     this.#options = options;
@@ -77,9 +85,11 @@ export class Tail {
 
   async *pages(): Pages<void> {
     let page = await this.#page({ from: this.#options.from ?? "tail" });
+    this.#catchUpTo = page.tail;
     for (;;) {
       this.#next = page.next;
       yield page;
+      this.#taken();
       if (page.closed) return;
       if (performance.now() - this.#wayFailedAt > retryMs) this.#waysFailed = 0;
       const way = this.#options.via ?? this.#ways[this.#waysFailed] ?? "poll";
@@ -102,6 +112,7 @@ export class Tail {
       isOpen = true;
       this.#next = advanced(this.#next, (news.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
       yield { records: news };
+      this.#taken();
     }
     if (!isOpen) {
       this.#waysFailed += 1;
@@ -109,6 +120,13 @@ export class Tail {
     }
     await this.#backOff(beganAt);
     return "lost";
+  }
+
+  /** The reader has handled the records so far, and asks for more. */
+  #taken(): void {
+    if (this.#next < this.#catchUpTo) return;
+    this.#catchUpTo = Number.POSITIVE_INFINITY;
+    this.#options.onCaughtUp?.();
   }
 
   async #poll(): Promise<WirePage> {
@@ -137,13 +155,14 @@ export class Tail {
   }
 
   async #page(options: PageOptions): Promise<WirePage> {
-    const { consistency = "linearizable" } = this.#options;
+    const { from, consistency = "linearizable" } = this.#options;
     const all = { ...options, maxBytes: pageBytes, signal: this.#signal };
     try {
-      return await wirePage(this.#connection, this.#path, { ...all, consistency });
+      return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {
       // A node that lags may not know a new log, or a record that was read elsewhere.
-      if (consistency === "local" && isRefusal(error)) return wirePage(this.#connection, this.#path, all);
+      if (consistency === "local" && isRefusal(error))
+        return pageOfLoop(this.#connection, this.#path, from, all);
       throw error;
     }
   }

@@ -1,9 +1,23 @@
 import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
-import { consumerIn, consumerKey, encodeConsumer, isInForce } from "./documents.ts";
+import {
+  APP_SNAPSHOT_KEY,
+  appSnapshotOf,
+  consumerIn,
+  consumerKey,
+  encodeAppSnapshot,
+  encodeConsumer,
+  isInForce,
+} from "./documents.ts";
 import { ALIASES_LOG } from "./limits.ts";
 import type { Consumer, Lease, Refusal } from "./outcome.ts";
 import { aliasOf } from "./slot.ts";
-import { type ConsumerCommand, type DocumentCommand, type DocumentEntry, toSeq } from "./types.ts";
+import {
+  type AppSnapshotCommand,
+  type ConsumerCommand,
+  type DocumentCommand,
+  type DocumentEntry,
+  toSeq,
+} from "./types.ts";
 import type { Life, LogView } from "./view.ts";
 
 export function decideDocument(command: DocumentCommand, subject: Subject): Decision {
@@ -32,6 +46,31 @@ function aliasRefusal(name: string, view: LogView): Refusal | null {
 /** The entry that sets a document. */
 export function documentEntry(subject: Subject, key: string, value: Uint8Array | null): DocumentEntry {
   return { kind: "document", ...entryBase(subject), key, value };
+}
+
+/**
+ * Decides on a snapshot. It only moves forward, so a late or repeated command changes nothing. The records after a new snapshot
+ * must still be there, or no reader could go on from it.
+ */
+export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject): Decision {
+  const { before } = command;
+  const { life, view } = subject;
+  const { seq: tail } = subject.tail;
+  const { earliest, start, fork, restored } = life.state;
+  if (before > tail) return refuse({ reason: "beyond-tail", tail });
+  const present = appSnapshotOf(life.id, view);
+  if (present !== null && present.before >= before)
+    return answer({ kind: "snapshot", before: present.before, stored: false });
+  // A name's new life begins at the old life's tail. A snapshot at that place has the state of the old life.
+  const isOfOldLife = before === start && start > 0 && fork === null && restored === null;
+  if (before < earliest || isOfOldLife) return refuse({ reason: "trimmed", earliest, tail });
+  const entry = documentEntry(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(command));
+  return propose(entry, () => ({ kind: "snapshot", before, stored: true }));
+}
+
+/** When the log's snapshot was deleted, ms since the epoch; 0 if it has one, or never had one. A late command must not undo that. */
+export function appSnapshotDeletedAt({ id }: Life, view: LogView): number {
+  return view.document(id, APP_SNAPSHOT_KEY) === null ? view.documentChangedAt(id, APP_SNAPSHOT_KEY) : 0;
 }
 
 export function decideConsumer(command: ConsumerCommand, subject: Subject): Decision {

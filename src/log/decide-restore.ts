@@ -11,11 +11,12 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
-import { consumerKey, encodeConsumer } from "./documents.ts";
+import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./documents.ts";
 import type { Refusal } from "./outcome.ts";
 import { type Home, holds, slotOfLife, slotToStore } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
 import {
+  type AppSnapshotStep,
   type BatchStep,
   type BeginStep,
   type ConsumerStep,
@@ -52,6 +53,8 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
       return skip(step, subject);
     case "consumer":
       return placeConsumer(step, subject);
+    case "snapshot":
+      return placeAppSnapshot(step, subject);
     case "finish":
       return finish(step, { ...subject, now: step.state.ttlSeconds === null ? step.timestamp : now });
   }
@@ -164,6 +167,12 @@ function placeConsumer({ consumer, position }: ConsumerStep, subject: Subject): 
   if (position > tail) return refuse({ reason: "beyond-tail", tail });
   const value = encodeConsumer({ position, lease: null });
   return proposed(documentEntry(subject, consumerKey(consumer), value), tail);
+}
+
+function placeAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
+  const { seq: tail } = subject.tail;
+  if (step.before > tail) return refuse({ reason: "beyond-tail", tail });
+  return proposed(documentEntry(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
 }
 
 function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {

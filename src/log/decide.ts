@@ -1,5 +1,11 @@
 import { decideAppend, decideClose, decideFence, decideRenew, decideTrim } from "./decide-append.ts";
-import { consumerChangedAt, decideConsumer, decideDocument } from "./decide-document.ts";
+import {
+  appSnapshotDeletedAt,
+  consumerChangedAt,
+  decideAppSnapshot,
+  decideConsumer,
+  decideDocument,
+} from "./decide-document.ts";
 import { decideRestore } from "./decide-restore.ts";
 import {
   alteration,
@@ -66,6 +72,7 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   if (command.kind === "fence") times.push(changedAt.fencingToken);
   if (command.kind === "create") times.push(changedAt.settings);
   if (command.kind === "consumer") times.push(consumerChangedAt(command, life, view, now));
+  if (command.kind === "snapshot") times.push(appSnapshotDeletedAt(life, view));
   return times.some(isNewer);
 }
 
@@ -102,6 +109,8 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
       return decideConsumer(command, subject);
     case "document":
       return decideDocument(command, subject);
+    case "snapshot":
+      return decideAppSnapshot(command, subject);
   }
 }
 

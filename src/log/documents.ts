@@ -1,6 +1,7 @@
 import { TENANTS_LOG } from "./limits.ts";
 import type { Consumer, Lease } from "./outcome.ts";
-import { nullable, pack, toNatural, toPosition, toText, tuple, unpack } from "./packed.ts";
+import { nullable, pack, toBytes, toNatural, toPosition, toText, tuple, unpack } from "./packed.ts";
+import type { AppSnapshot, DocumentEntry, LogId } from "./types.ts";
 import type { Document, LogView } from "./view.ts";
 
 /** The part of a consumer that its document holds. The consumer's version is the document's version. */
@@ -37,6 +38,27 @@ export function consumerIn({ value, version }: Document): Consumer {
 /** Decodes what `encodeConsumer` gave. Throws `CodecError`. */
 export const decodeConsumer = (value: Uint8Array): StoredConsumer => consumerCodec.read(unpack(value));
 
+/** The key of a log's snapshot. No name of a log has a `#`, so no alias has this key. */
+export const APP_SNAPSHOT_KEY = "#snapshot";
+
+const snapshotCodec = tuple<AppSnapshot>({ before: toPosition, value: toBytes });
+
+export const encodeAppSnapshot = (snapshot: AppSnapshot): Uint8Array => pack(snapshotCodec.write(snapshot));
+
+/** Decodes what `encodeAppSnapshot` gave. The value is a view on `bytes`. Throws `CodecError`. */
+export const decodeAppSnapshot = (bytes: Uint8Array): AppSnapshot => snapshotCodec.read(unpack(bytes));
+
+/** A snapshot, and when it was stored, ms since the epoch. */
+export interface StoredAppSnapshot extends AppSnapshot {
+  readonly timestamp: number;
+}
+
+/** The snapshot of a life; null if it has none. A fork does not have its source's snapshot. */
+export function appSnapshotOf(log: LogId, view: LogView): StoredAppSnapshot | null {
+  const document = view.document(log, APP_SNAPSHOT_KEY);
+  return document && { ...decodeAppSnapshot(document.value), timestamp: document.timestamp };
+}
+
 /** What a tenant may use. Null: no such limit. */
 export interface Limits {
   /** Counts batches, not records. The appends of a whole second may come at once. */
@@ -59,12 +81,20 @@ export interface Quota extends Limits {
 /** What the logs with one prefix hold. */
 export interface Usage {
   readonly logs: number;
-  /** The records that can still be read, also through forks, plus `ITEM_BYTES` for each log and each consumer. */
+  /** The records that can still be read, also through forks, the snapshots, and `ITEM_BYTES` for each log and document. */
   readonly bytes: number;
 }
 
 /** The bytes that each log, each alias and each consumer counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
+
+/** The bytes that an entry adds to a log's documents. Only a snapshot counts with its size, so only it can add less than 0. */
+export function documentGrowth({ log, key, value }: DocumentEntry, view: LogView): number {
+  if (value === null) return 0;
+  const old = view.document(log, key);
+  const grown = key === APP_SNAPSHOT_KEY ? value.length - (old?.value.length ?? 0) : 0;
+  return grown + (old === null ? ITEM_BYTES : 0);
+}
 
 const bound = nullable(toNatural);
 const limitsCodec = tuple<Limits>({

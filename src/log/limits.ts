@@ -7,6 +7,9 @@ export const BATCH_BYTES_MAX = 1_048_576;
 /** Records of one batch. */
 export const BATCH_RECORDS_MAX = 1_000;
 
+/** Bytes of the value of a log's snapshot. It travels as one record. */
+export const APP_SNAPSHOT_BYTES_MAX = RECORD_BYTES_MAX;
+
 /** Headers of one record. */
 export const HEADERS_MAX = 64;
 

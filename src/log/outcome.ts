@@ -11,6 +11,8 @@ export type Outcome =
   | { readonly kind: "consumer"; readonly consumer: Consumer | null }
   /** `version` is the version to expect in the next write; 0 if there is no value any more. */
   | { readonly kind: "documented"; readonly version: number }
+  /** `before` is that of the log's snapshot now. `stored`: it is the command's snapshot, and not one that was there. */
+  | { readonly kind: "snapshot"; readonly before: Seq; readonly stored: boolean }
   /** `tail` is the position of the log's next record. `whole`: nothing is missing any more. */
   | { readonly kind: "restored"; readonly tail: Seq; readonly whole: boolean }
   | Refused;
@@ -26,6 +28,7 @@ export const outcomeKinds = {
   delete: "deleted",
   consumer: "consumer",
   document: "documented",
+  snapshot: "snapshot",
   restore: "restored",
 } as const satisfies Readonly<Record<Command["kind"], Outcome["kind"]>>;
 

@@ -126,6 +126,7 @@ export type Command =
   | DeleteCommand
   | ConsumerCommand
   | DocumentCommand
+  | AppSnapshotCommand
   | RestoreCommand;
 
 export interface CreateCommand {
@@ -249,6 +250,19 @@ export interface DocumentCommand {
   readonly expectedVersion: number | null;
 }
 
+/** An application's snapshot of a log: the state that the records before `before` result in. It is not a snapshot of Raft. */
+export interface AppSnapshot {
+  readonly before: Seq;
+  /** The state, as a batch of one record. */
+  readonly value: Uint8Array;
+}
+
+/** Stores a snapshot, unless the log has one that reaches as far. */
+export interface AppSnapshotCommand extends AppSnapshot {
+  readonly kind: "snapshot";
+  readonly name: string;
+}
+
 /**
  * A step of restoring a log. The records keep their positions, times and producers. Until the last step, only restore commands
  * can change the log, but it can be deleted. A step that was done already changes nothing.
@@ -262,7 +276,7 @@ export interface RestoreCommand {
 }
 
 /** The steps, in the order in which a log needs them. */
-export type RestoreStep = BeginStep | BatchStep | SkipStep | ConsumerStep | FinishStep;
+export type RestoreStep = BeginStep | BatchStep | SkipStep | ConsumerStep | AppSnapshotStep | FinishStep;
 
 /** Creates the log, unless the same file has created it. */
 export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdAt" | "contentType"> {
@@ -289,6 +303,10 @@ export interface ConsumerStep {
   readonly kind: "consumer";
   readonly consumer: string;
   readonly position: Seq;
+}
+
+export interface AppSnapshotStep extends AppSnapshot {
+  readonly kind: "snapshot";
 }
 
 /** The log is whole, and gets the rest of its state. */

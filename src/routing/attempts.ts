@@ -166,6 +166,7 @@ export function canRepeat(command: Command): boolean {
     case "trim":
     case "close":
     case "renew":
+    case "snapshot":
     case "restore":
       return true;
     case "fence":

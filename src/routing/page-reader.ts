@@ -111,7 +111,7 @@ export class PageReader {
     const first = known ?? (await this.#ask(call, from, 0, consistency));
     assertWithin(from, first.page, this.#log);
     await renew(this.#visit(call), this.#log, first.page.state, true);
-    if (waitMs === 0 || !mayGrow(first.page, until)) return first;
+    if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
     const later = { ...call, deadline: call.deadline + waitMs };
     const second = await this.#wait(later, first, waitWithin(first.page.state, waitMs));
     // Records that came meanwhile may be trimmed already.
@@ -184,9 +184,11 @@ function mayGrow(page: Page, until: number = Number.POSITIVE_INFINITY): boolean 
 /** Throws the problems `beyond-tail` and `trimmed` if a page can't begin where asked for. */
 export function assertWithin(
   from: PageStart,
-  { earliest, tail }: Pick<Page, "earliest" | "tail">,
+  { earliest, tail, from: first }: Pick<Page, "earliest" | "tail" | "from">,
   log: string,
 ): void {
+  if (from.at === "snapshot" && first < earliest)
+    throw refusalProblem({ reason: "trimmed", earliest, tail }, log);
   if (from.at !== "seq") return;
   if (from.seq > tail) throw refusalProblem({ reason: "beyond-tail", tail }, log);
   if (from.seq < earliest) throw refusalProblem({ reason: "trimmed", earliest, tail }, log);

@@ -101,7 +101,10 @@ export async function openTail(
 
 /** The position of a tail that begins where a page begins. */
 export function positionAt(name: string, { page, index }: FoundPage, credit: number): TailPosition {
-  return { name, log: page.log, next: page.from, credit, minIndex: toIndex(index), stalledAt: null };
+  const { log, from: next, tail, snapshot } = page;
+  const position = { name, log, next, credit, minIndex: toIndex(index), stalledAt: null };
+  if (snapshot !== undefined) return { ...position, catchUpTo: tail, awaitsSnapshot: true };
+  return next < tail ? { ...position, catchUpTo: tail } : position;
 }
 
 /** Renews a log at the leader, which also tells whether it has expired. Replicas do not know the leader's time. */

@@ -21,7 +21,7 @@ const tailId = natural.describe("The client's number for the tail.");
 const start = z
   .union([
     natural,
-    z.enum(["earliest", "tail"]),
+    z.enum(["earliest", "tail", "snapshot"]),
     z.strictObject({ last: natural.min(1) }),
     z.strictObject({ time: natural }),
   ])
@@ -57,7 +57,7 @@ const tail = z
     log,
     from: start.default({ at: "tail" }).openapi({
       description:
-        "Where to begin: a sequence number, `earliest`, `tail`, the last N records, or a time, ms since the epoch.",
+        "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a time, ms since the epoch.",
       default: "tail",
     }),
     credit: natural.max(sessionLimits.credit).default(TAIL_CREDIT).openapi({

@@ -1,4 +1,10 @@
-import { eachRecord, pageBytes, RecordJson } from "../http/records-out/page-body.ts";
+import {
+  eachRecord,
+  pageBytes,
+  RecordJson,
+  snapshotJson,
+  snapshotMember,
+} from "../http/records-out/page-body.ts";
 import { ByteWriter } from "../log/bytes.ts";
 import type { TailEnd, TailPosition } from "../node/reading/replica.ts";
 import type { Page } from "../transport/protocol.ts";
@@ -19,8 +25,8 @@ export const pingText = JSON.stringify({ kind: "ping" });
 export const pongText = textOf({ kind: "pong" });
 
 /** A tail has begun. */
-export function tailingText(tail: number, { next, credit }: TailPosition): string {
-  return textOf({ kind: "tailing", tail, next, credit });
+export function tailingText(tail: number, { next, credit, catchUpTo = next }: TailPosition): string {
+  return textOf({ kind: "tailing", tail, next, log_tail: catchUpTo, credit });
 }
 
 export function textOf(message: ServerMessage): string {
@@ -36,8 +42,10 @@ interface TailOutput {
 /** The format of a tail's output. */
 export interface TailFormat {
   records(tail: number, page: Page): TailOutput;
-  /** The last message of a tail. `next` is the first record that was not sent. Null: it ends without one. */
-  end(tail: number, why: TailEnd, next: number): string | Uint8Array | null;
+  /** Says that the tail has sent what the log had when the tail began. Absent: the client sees that from `log_tail`. */
+  readonly caughtUp?: (next: number) => Uint8Array;
+  /** The last message of a tail. Null: it ends without one. */
+  end(tail: number, why: TailEnd, position: TailPosition): string | Uint8Array | null;
 }
 
 /** Messages of a session; the credit counts the bytes of the records as they are sent. */
@@ -46,7 +54,7 @@ export const messageFormat: TailFormat = {
     const kept = onceForAll(messages, page, () => ({ tail, output: recordsOutput(tail, page) }));
     return kept.tail === tail ? kept.output : recordsOutput(tail, page);
   },
-  end(tail, why, next) {
+  end(tail, why, { next }) {
     return textOf(why.kind === "dropped" ? { ...why, tail, resume: next } : { ...why, tail, next });
   },
 };
@@ -57,9 +65,12 @@ const eventFormat: TailFormat = {
     const message = onceForAll(chunks, page, pageEvents);
     return { message, bytes: message.length };
   },
-  end(_tail, why, next) {
+  caughtUp: (next) => utf8.encode(`event: caught-up\ndata: {"next":${next}}\n\n`),
+  end(_tail, why, { next, awaitsSnapshot }) {
     // A stream that ends without an event makes its reader connect again.
     if (why.kind === "dropped" || why.kind === "unreadable" || why.kind === "moved") return null;
+    // An id would make the reader come back without asking for the snapshot.
+    if (awaitsSnapshot) return null;
     const more = why.kind === "trimmed" ? { earliest: why.earliest } : {};
     return utf8.encode(`id: ${next}\nevent: ${why.kind}\ndata: ${JSON.stringify({ next, ...more })}\n\n`);
   },
@@ -104,13 +115,15 @@ function recordsOutput(tail: number, page: Page): TailOutput {
 
 function pageText(page: Page): { readonly text: string; readonly bytes: number } {
   const end = `],"next":${page.next},"log_tail":${page.tail},"bytes":`;
-  const sent = pageBytes(page, "json", '"records":[', end);
+  const sent = pageBytes(page, "json", `${snapshotMember(page)}"records":[`, end);
   return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
 }
 
 /** A page as events. Each id is the sequence number after the record, so that `Last-Event-ID` says where to continue. */
 function pageEvents(page: Page): Uint8Array {
   const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
+  if (page.snapshot)
+    out.text(`id: ${page.from}\nevent: snapshot\ndata: ${snapshotJson(page.snapshot, true)}\n\n`);
   const json = new RecordJson(out, { isLine: true });
   eachRecord(page, (batch, seq, timestamp) => {
     out.text(`id: ${seq + 1}\nevent: record\ndata: `);

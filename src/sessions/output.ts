@@ -1,5 +1,5 @@
 import { problemOutput } from "../http/openapi.ts";
-import { appendedExample, appendOutput, recordOutput } from "../http/records-out/schemas.ts";
+import { appendedExample, appendOutput, recordOutput, snapshotOfPage } from "../http/records-out/schemas.ts";
 import * as z from "../http/zod.ts";
 
 const natural = z.int().min(0);
@@ -33,6 +33,9 @@ export const serverMessage = z
       kind: z.literal("tailing"),
       tail: tailId,
       next: natural.describe("The first record that the tail sends."),
+      log_tail: natural.describe(
+        "The log's next sequence number. The tail has caught up when it gets there.",
+      ),
       credit: z.int().describe("The tail's first credit, bytes."),
     }),
 
@@ -50,6 +53,7 @@ export const serverMessage = z
     message("SessionRecords", "The next records of a tail.", {
       kind: z.literal("records"),
       tail: tailId,
+      snapshot: snapshotOfPage,
       records: z.array(recordOutput),
       next: natural.describe("Where to continue after a loss."),
       log_tail: natural.describe("The log's next sequence number."),

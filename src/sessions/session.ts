@@ -105,7 +105,10 @@ export class Session implements TailHome {
     this.save();
     if (this.#fixed.face === "session") this.#wire.send(welcomeText);
     const [only] = this.#tails.saved();
-    if (this.#fixed.face === "tail" && only !== undefined) this.#wire.send(tailingText(only.id, only));
+    if (only === undefined) return;
+    if (this.#fixed.face === "tail") this.#wire.send(tailingText(only.id, only));
+    const { caughtUp } = this.format;
+    if (caughtUp !== undefined && only.catchUpTo === undefined) this.#wire.send(caughtUp(only.next));
   }
 
   message(data: string | ArrayBuffer): void {

@@ -176,7 +176,9 @@ export class SessionTail implements Subscriber {
   }
 
   move(position: TailPosition): void {
-    softInvariant(position.next >= this.position.next, "a tail went back");
+    // The snapshot that the tail found at first may have been deleted since.
+    const mayGoBack = this.position.awaitsSnapshot === true;
+    softInvariant(position.next >= this.position.next || mayGoBack, "a tail went back");
     this.position = position;
     this.#home.save();
   }
@@ -185,11 +187,14 @@ export class SessionTail implements Subscriber {
     const { message, bytes } = this.#home.format.records(this.id, page);
     this.#siblings.served(this);
     this.#home.deliver(message);
+    const { caughtUp } = this.#home.format;
+    if (caughtUp !== undefined && page.next >= (this.position.catchUpTo ?? Number.POSITIVE_INFINITY))
+      this.#home.deliver(caughtUp(page.next));
     return bytes;
   }
 
   end(why: TailEnd): void {
-    const message = this.#home.format.end(this.id, why, this.position.next);
+    const message = this.#home.format.end(this.id, why, this.position);
     if (message !== null) this.#home.deliver(message);
     this.#home.ended(this, why);
   }

@@ -123,6 +123,8 @@ export interface LogHead {
 export interface Holding extends LogHead {
   /** How many keys of documents have rows. A removed document keeps a row. */
   readonly documents: number;
+  /** The size of the entry that holds the log's snapshot, bytes; 0: it has none. */
+  readonly appSnapshotBytes: number;
   /** Whether `LogView.forksOf` finds any. */
   readonly hasForks: boolean;
 }

@@ -1,3 +1,4 @@
+import { APP_SNAPSHOT_KEY } from "../log/documents.ts";
 import { type LogId, type Seq, toSeq } from "../log/types.ts";
 import type { Document, Life, LogView } from "../log/view.ts";
 import type { Entry, Index } from "../raft/types.ts";
@@ -12,7 +13,7 @@ import {
 } from "./contract.ts";
 import { column, firstValue, limitTo, type Sql } from "./database.ts";
 import { isFreeing, kindIn } from "./row.ts";
-import { documentRows, isNoDocument, lastRowOf } from "./schema.ts";
+import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
 import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
 import { type LifeRow, lifeColumns, readDocuments, SqliteView, toLife } from "./sqlite-view.ts";
 
@@ -133,16 +134,25 @@ export class SqliteReads {
            SELECT ${firstKey("key > found")}
            FROM keys WHERE found IS NOT NULL)
          SELECT count(found) FROM keys) AS documents,
+        (SELECT length(data) FROM entries
+         WHERE idx = ${lastRowOfDocument("made.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
         EXISTS (SELECT 1 FROM entries WHERE source = made.log AND idx <= ?4) AS forks
       FROM entries AS made WHERE ${isInRange} AND ${isNewest("?4")}
       ORDER BY name ${limitTo(3)}`;
     const rows = this.sql
-      .exec<{ name: string; documents: number; forks: number }>(query, prefix, after ?? "", limit, upTo)
+      .exec<{ name: string; documents: number; snapshot: number | null; forks: number }>(
+        query,
+        prefix,
+        after ?? "",
+        limit,
+        upTo,
+      )
       .toArray();
     const names = rows.map(({ name }) => name);
     return this.heads(names, upTo).map((head, at) => ({
       ...head,
       documents: rows[at]?.documents ?? 0,
+      appSnapshotBytes: rows[at]?.snapshot ?? 0,
       hasForks: rows[at]?.forks === 1,
     }));
   }

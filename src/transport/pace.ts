@@ -167,7 +167,8 @@ export function resultCostMs(result: QueryResult): number {
     case "exported":
       return (
         rowsCostMs(result.batches.map(({ records }) => records)) +
-        Math.max(0, result.next - result.from) * costMs.value
+        Math.max(0, result.next - result.from) * costMs.value +
+        ("snapshot" in result && result.snapshot ? rowsCostMs([result.snapshot.value]) : 0)
       );
     case "rows":
     case "pulled":

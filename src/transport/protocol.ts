@@ -1,4 +1,4 @@
-import type { Limits, Quota, Usage } from "../log/documents.ts";
+import type { Limits, Quota, StoredAppSnapshot, Usage } from "../log/documents.ts";
 import type { Outcome } from "../log/outcome.ts";
 import type { Slots } from "../log/slot.ts";
 import type { Cut } from "../log/splits.ts";
@@ -164,12 +164,12 @@ export interface PageQuery {
 }
 
 /**
- * Where to begin: at a sequence number; at the earliest record or at the tail; at the last `count` records; or at the
- * first record that was appended at this time or later, ms since the epoch.
+ * Where to begin: at a sequence number; at the earliest record, at the tail or at the log's snapshot; at the last `count` records;
+ * or at the first record that was appended at this time or later, ms since the epoch.
  */
 export type PageStart =
   | { readonly at: "seq"; readonly seq: number }
-  | { readonly at: "earliest" | "tail" }
+  | { readonly at: "earliest" | "tail" | "snapshot" }
   | { readonly at: "last"; readonly count: number }
   | { readonly at: "time"; readonly timestamp: number };
 
@@ -375,6 +375,11 @@ export interface Page {
   /** True when the page reaches the tail, or `until`; false when a limit cut it. */
   readonly complete: boolean;
   readonly batches: readonly StoredBatch[];
+  /**
+   * Only in a page from the snapshot: the state before `from`. Null: the log has none, and `from` is the first record that it ever
+   * had. If that place is trimmed, `from` is less than `earliest`, and the page has no records.
+   */
+  readonly snapshot?: StoredAppSnapshot | null;
   readonly state: LogState;
   /** Timestamp of the log's last entry, ms since the epoch. */
   readonly timestamp: number;

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { decide } from "../../src/log/decide.ts";
-import { decodeConsumer } from "../../src/log/documents.ts";
+import { APP_SNAPSHOT_KEY, appSnapshotOf, decodeConsumer } from "../../src/log/documents.ts";
 import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
-import { decodeRecords } from "../../src/log/records.ts";
+import { decodeRecords, encodeRecords } from "../../src/log/records.ts";
 import { createCommand } from "../../src/log/state.ts";
-import type { Command, CreateCommand } from "../../src/log/types.ts";
+import { type Command, type CreateCommand, toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { appendTo, begun, everything, forkOf, lastIndex, run } from "../storage/fixture.ts";
@@ -17,6 +17,10 @@ const names = ["a", "b", "c", "d"];
 const name = fc.constantFrom(...names);
 const small = fc.nat(3);
 const producer = fc.record({ id: fc.constantFrom("p", "q"), epoch: fc.nat(1), seq: small });
+
+const state = small.map((byte) =>
+  encodeRecords([{ format: "binary", headers: [], value: Uint8Array.of(byte) }]),
+);
 
 const fork: fc.Arbitrary<CreateCommand> = fc
   .record({ name, sourceName: name, at: fc.option(fc.nat(8)) })
@@ -40,6 +44,17 @@ const change: fc.Arbitrary<Command> = fc.oneof(
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("trim"), name, before: fc.nat(14) }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("delete"), name }) },
+  {
+    weight: 3,
+    arbitrary: fc.record({ kind: fc.constant("snapshot"), name, before: fc.nat(6).map(toSeq), value: state }),
+  },
+  {
+    weight: 1,
+    arbitrary: name.map(
+      (it) =>
+        ({ kind: "document", name: it, key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null }) as const,
+    ),
+  },
   {
     weight: 1,
     arbitrary: fc.record({ kind: fc.constant("fence"), name, token: fc.option(fc.constant("t")) }),
@@ -125,7 +140,9 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
   const described = archive.ask({ kind: "describe", name: it }, everything);
   const bytes = described.kind === "description" ? described.bytes : null;
   const source = from && { ...from, source: 0, lineage: from.lineage.map(({ until }) => until) };
-  return { next, tail, changedAt, earliest, records, retries, positions, bytes, source, rest };
+  const saved = appSnapshotOf(log, view);
+  const snapshot = saved && [saved.before, ...saved.value];
+  return { next, tail, changedAt, earliest, records, retries, positions, snapshot, bytes, source, rest };
 }
 
 /** Records before this one are in the archive of a cluster. */

@@ -2,13 +2,13 @@ import { describe, expect, it } from "vitest";
 import { type Contents, oneLog, type Selection } from "../../src/backup/contents.ts";
 import { theEnd } from "../../src/backup/moment.ts";
 import type { ReplayOptions } from "../../src/backup/replay.ts";
-import { consumerKey, decodeConsumer } from "../../src/log/documents.ts";
+import { appSnapshotOf, consumerKey, decodeConsumer } from "../../src/log/documents.ts";
 import { decodeRecords } from "../../src/log/records.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
 import type { Storage } from "../../src/storage/contract.ts";
-import { appendTo, begun, everything, forkOf, run } from "../storage/fixture.ts";
+import { appendTo, begun, everything, forkOf, run, snapshotOf } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";
 import { SmallArchive } from "./small-archive.ts";
@@ -137,4 +137,21 @@ it("logs can lose what would delete them", async () => {
   const ttl = async (keepsAll: boolean) =>
     (await restored({ keepsAll })).view(everything).life("c")?.state.ttlSeconds;
   expect([await ttl(false), await ttl(true)]).toEqual([1, null]);
+});
+
+it("a restore up to a moment has the newest snapshot that covers no later record, and a copy of a fork has only its own", async () => {
+  const storage = begun(memoryStorage());
+  run(storage, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
+  run(storage, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
+  const file = await backUp(new SmallArchive(storage));
+  const placeIn = async (...how: [Partial<ReplayOptions>, ((contents: Contents) => Selection)?]) => {
+    const copy = begun(memoryStorage());
+    take(copy, await stepsFrom(file, ...how));
+    const view = copy.view(everything);
+    const life = view.life("a");
+    return life && (appSnapshotOf(life.id, view)?.before ?? "none");
+  };
+  expect(await placeIn({})).toBe(4);
+  expect(await placeIn({ until: { ...theEnd, time: 1_500 } })).toBe(3);
+  expect(await placeIn({}, (contents) => oneLog(contents, "b", "a") as Selection)).toBe("none");
 });

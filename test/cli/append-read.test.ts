@@ -308,3 +308,19 @@ test("an address that does not answer is given up at once; one that did is tried
     stderr: expect.stringMatching(/does not answer \(.*Check the address/),
   });
 });
+
+test("a snapshot is saved from a file as it is, and `read` gives it before the later records", async () => {
+  const log = new Timberline({ url: cluster.url }).log("summed");
+  await log.create();
+  await log.append([{ data: "old" }, { data: "new" }]);
+  const state = file("state.json", '{"sum":12345678901234567890}\n');
+  const saved = await program.run("snapshot", "save", "summed", "1", state, "--trim", "--yes");
+  expect([saved.stdout, (await log.describe()).earliest]).toEqual([
+    "Saved the state of summed before 1.\n",
+    1,
+  ]);
+  const { stdout } = await program.run("read", "summed", "--from", "snapshot", "--format", "full");
+  expect(stdout).toMatch(/^snapshot before 1 \S+ {2}\{"sum":12345678901234567890\}\n1 \S+ {2}new\n$/);
+  await program.run("snapshot", "rm", "summed", "--yes");
+  expect(await log.snapshot()).toBeNull();
+});

@@ -46,6 +46,7 @@ test("producers, tails and consumers go on by themselves while their cluster spl
   const polled = values(client.log(quiet).tail({ from: 1, via: "poll" }));
   const single = new Socket(cluster.url, `/v1/logs/${quiet}/records`);
   await single.until("tailing");
+  await client.log(quiet).saveSnapshot(1, { data: "the state" });
 
   for (const name of [stays, moves]) await client.log(name).create();
   await client.log(stays).fork(highName);
@@ -84,6 +85,8 @@ test("producers, tails and consumers go on by themselves while their cluster spl
   await fetch(stream, { method: "POST", headers: { ...plain, "Stream-Closed": "true" }, body: "after" });
   expect((await events).match(/^data:[a-z]+$/gm)).toEqual(["data:before", "data:after"]);
   expect(await polled).toHaveLength(1);
+  const resumed = await Array.fromAsync(client.log(quiet).read({ from: "snapshot" }));
+  expect(resumed).toMatchObject([{ before: 1, data: "the state" }, { seq: 1 }]);
   expect(await single.until("moved")).toEqual({ kind: "moved", tail: 0, next: 1 });
   for (const [tail, log] of [stays, highName, moves, lowName].entries())
     first.say({ kind: "tail", tail, log });

@@ -2,6 +2,8 @@ import { randomBytes } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { sign } from "hono/jwt";
 import { describe, expect, it, vi } from "vitest";
+import { z } from "zod";
+import type { Log, SnapshotOrRecord } from "../../src/client/index.ts";
 import type { TokenSource } from "../../src/client/options.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 import { JWT_SECRET, securedFor } from "../browser/admin.ts";
@@ -35,6 +37,99 @@ describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) =>
   });
 
   it("ends with its log, or its reader", () => tailsEnd({ via })({ url: cluster.url }));
+
+  it("says once that it has caught up, after the loop has handled the snapshot and all older records", async () => {
+    const log = await longLog(`caught-up-${via}`);
+    const seen: unknown[] = [];
+    const appends: Promise<unknown>[] = [];
+    const onCaughtUp = (): void => {
+      seen.push("caught up");
+      appends.push(log.append({ data: "new" }, { close: true }));
+    };
+    for await (const item of log.tail({ from: "snapshot", via, onCaughtUp })) seen.push(placeOf(item));
+    await Promise.all(appends);
+    expect(seen).toEqual(["before 1", 1, 2, 3, "caught up", 4]);
+  });
+
+  it("from the snapshot gets the newer one if a trim passes it", async () => {
+    const log = await longLog(`passed-${via}`);
+    await log.close();
+    const seen: unknown[] = [];
+    for await (const item of log.tail({ from: "snapshot", via }))
+      if (seen.push(placeOf(item)) === 1) await log.saveSnapshot(3, { data: "newer" }, { trim: true });
+    expect(seen).toEqual(["before 1", 1, "before 3", 3]);
+  });
+});
+
+const placeOf = (item: SnapshotOrRecord<unknown, unknown>) =>
+  item.isSnapshot ? `before ${item.before}` : item.seq;
+
+/** A log with a snapshot before record 1, and four records. Each fills a page of a tail. */
+async function longLog(name: string, bytes = 70_000): Promise<Log> {
+  const log = new Timberline({ url: cluster.url }).log(name);
+  await log.create();
+  for (let i = 0; i < 4; i++) await log.append({ data: "x".repeat(bytes) });
+  await log.saveSnapshot(1, { json: { count: 1 } }, { trim: true });
+  return log;
+}
+
+describe("a snapshot", () => {
+  it("comes back in the form in which it was saved, and the log's schema is not for it", async () => {
+    const log = new Timberline({ url: cluster.url }).log("forms", { schema: z.int() });
+    await log.create();
+    await log.append([{ json: 0 }, { json: 1 }, { json: 2 }]);
+    for (const [before, value] of [{ json: null }, { data: "é" }, { bytes: Uint8Array.of(65) }].entries()) {
+      expect(await log.saveSnapshot(before, value)).toEqual({ before, stored: true });
+      const expected = { isSnapshot: true, before, timestamp: expect.any(Number), ...value };
+      const [first] = await Array.fromAsync(log.read({ from: "snapshot" }));
+      const { snapshot } = await log.page({ from: "snapshot" });
+      expect([first, snapshot, await log.snapshot()]).toEqual([expected, expected, expected]);
+    }
+    await log.deleteSnapshot();
+    expect((await Array.fromAsync(log.read({ from: "snapshot" }))).map(placeOf)).toEqual([0, 1, 2]);
+  });
+
+  it("that is newer comes next in a read that a trim has passed", async () => {
+    const log = await longLog("passed-read", 600_000);
+    const seen: unknown[] = [];
+    for await (const item of log.read({ from: "snapshot" }))
+      if (seen.push(placeOf(item)) === 1) await log.saveSnapshot(3, { data: "newer" }, { trim: true });
+    expect(seen).toEqual(["before 1", 1, "before 3", 3]);
+  });
+
+  it("is not continued with the records of a new log of the same name", async () => {
+    const log = await longLog("passed-life");
+    const items = log.tail({ from: "snapshot" })[Symbol.asyncIterator]();
+    for (const _ of ["the snapshot", "record 1"]) await items.next();
+    await log.delete();
+    await log.create();
+    await log.append({ data: "of the new log" });
+    await expect(items.next()).rejects.toMatchObject({ problem: { kind: "trimmed" } });
+  });
+
+  it("begins an event stream, and the newer one follows for a reader that comes back to trimmed records", async () => {
+    const log = await longLog("events");
+    await log.close();
+    const events = async (lastId = "") => {
+      const headers = { Accept: "text/event-stream", "Last-Event-ID": lastId };
+      const answer = await fetch(`${cluster.url}/v1/logs/events/records?from=snapshot`, { headers });
+      return [...(await answer.text()).matchAll(/^(?:id|event): (.*)$/gm)]
+        .map(([, value]) => value)
+        .join(" ");
+    };
+    expect(await events()).toBe("1 snapshot 2 record 3 record 4 record caught-up 4 closed");
+    expect(await events("3")).toBe("4 record caught-up 4 closed");
+    await log.saveSnapshot(4, { data: "newer" }, { trim: true });
+    expect(await events("3")).toBe("4 snapshot caught-up 4 closed");
+  });
+});
+
+it("a tail of an empty log has caught up at once", async () => {
+  const log = new Timberline({ url: cluster.url }).log("empty");
+  await log.create();
+  const stop = new AbortController();
+  const tail = log.tail({ signal: stop.signal, onCaughtUp: () => stop.abort("caught up") });
+  await expect(Array.fromAsync(tail)).rejects.toBe("caught up");
 });
 
 describe("a tail whose tokens expire", () => {

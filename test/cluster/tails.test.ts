@@ -131,7 +131,7 @@ describe("a reader that follows a log", () => {
     expect(closing?.said.at(-1)).toEqual({ kind: "closed", tail: 0, next: 1 });
     expect(await deleted?.untilClosed()).toEqual({ code: 4002, reason: "deleted" });
     expect(await events).toMatch(
-      /^id: 1\nevent: record\n.*\n\nid: 1\nevent: closed\ndata: \{"next":1\}\n\n$/m,
+      /^id: 1\nevent: record\n.*\n\n(event: caught-up\n.*\n\n)?id: 1\nevent: closed\ndata: \{"next":1\}\n\n$/m,
     );
     const headers = { Accept: "text/event-stream", "Last-Event-ID": "1" };
     const again = await fetch(new URL("/v1/logs/closing/records", cluster.url), { headers });

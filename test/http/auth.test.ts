@@ -133,6 +133,9 @@ describe("a signed token", () => {
     ["POST", "fence", { token: "t" }, "append"],
     ["POST", "close", null, "append"],
     ["POST", "trim", { before: 0 }, "admin"],
+    ["GET", "snapshot", null, "read"],
+    ["PUT", "snapshot?before=0", { count: 0 }, "admin"],
+    ["DELETE", "snapshot", null, "admin"],
   ])("may %s %s, with %j, if it may do what that takes", async (method, path, body, action) => {
     const api = await withLogs();
     await api.sendJson("PUT", "/v1/logs/b/consumers/c", { position: 0 }, admin);

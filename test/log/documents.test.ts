@@ -1,9 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { decodeConsumer, encodeConsumer } from "../../src/log/documents.ts";
+import { decide } from "../../src/log/decide.ts";
+import { APP_SNAPSHOT_KEY, decodeConsumer, encodeConsumer } from "../../src/log/documents.ts";
 import { ENTRY_BYTES_MAX } from "../../src/log/limits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { type Command, type ConsumerCommand, type DocumentCommand, toSeq } from "../../src/log/types.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { appendTo, begun, everything, run, snapshotOf } from "../storage/fixture.ts";
+import { memoryStorage } from "../storage/node-database.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
 const three: readonly Command[] = [createCommand("a"), appendTo("a", { count: 3 })];
@@ -38,6 +40,25 @@ describe("a document", () => {
     expect(sized(ENTRY_BYTES_MAX).kind).toBe("propose");
     const bytes = ENTRY_BYTES_MAX + 1;
     expect(sized(bytes)).toEqual(refused({ reason: "batch-too-large", bytes, bytesMax: ENTRY_BYTES_MAX }));
+  });
+});
+
+describe("a snapshot that began before the log's snapshot was deleted", () => {
+  const deletion = {
+    kind: "document",
+    name: "a",
+    key: APP_SNAPSHOT_KEY,
+    value: null,
+    expectedVersion: null,
+  } as const;
+
+  it("does not bring it back, but one that began later is stored", () => {
+    const storage = begun(memoryStorage());
+    run(storage, [...three, snapshotOf("a", 2)], { now: 1_000 });
+    const decided = (beganAt: number) => decide(snapshotOf("a", 3), storage.view(everything), 3_000, beganAt);
+    run(storage, [deletion], { now: 2_000 });
+    expect(decided(1_999)).toEqual(refused({ reason: "overtaken" }));
+    expect(decided(2_000).kind).toBe("propose");
   });
 });
 

@@ -3,7 +3,7 @@ import { CATALOGUE, TENANTS_LOG } from "../../src/log/limits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { appendTo, snapshotOf } from "../storage/fixture.ts";
 import { append, create, Leader, options } from "./leader.ts";
 
 const mark = options.storageBytesMax - 250_000_000;
@@ -56,6 +56,15 @@ describe("while the storage of a follower is full, the leader", () => {
     ["a log that is there already", createCommand("a")],
   ])("takes %s", (_, command) => {
     expect(answerOf(leaderBeside(mark + 1), command, mark + 1)).toMatchObject({ kind: "outcome" });
+  });
+
+  it("takes a snapshot only if it is not larger than the one that it replaces", () => {
+    const leader = leaderBeside(0);
+    answerOf(leader, snapshotOf("a", 0, "two"), mark + 1);
+    expect(answerOf(leader, snapshotOf("a", 1, "three"), mark + 1)).toMatchObject(full);
+    expect(answerOf(leader, snapshotOf("a", 1, "one"), mark + 1)).toMatchObject({
+      outcome: { stored: true },
+    });
   });
 
   it.each<[string, Command]>([

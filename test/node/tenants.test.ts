@@ -1,6 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { encodeLimits, ITEM_BYTES, type Limits, noLimits } from "../../src/log/documents.ts";
+import {
+  APP_SNAPSHOT_KEY,
+  encodeLimits,
+  ITEM_BYTES,
+  type Limits,
+  noLimits,
+} from "../../src/log/documents.ts";
 import { ALIASES_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
 import { aliasCommand } from "../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
@@ -11,7 +17,7 @@ import { toIndex } from "../../src/raft/types.ts";
 import { SqliteView } from "../../src/storage/sqlite-view.ts";
 import { Pace } from "../../src/transport/pace.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { appendTo, forkOf } from "../storage/fixture.ts";
+import { appendTo, forkOf, snapshotOf } from "../storage/fixture.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
 import { Trio } from "./trio.ts";
@@ -80,6 +86,25 @@ class Shared extends Leader {
     return this.node.measures?.tenants.find((used) => used.tenant === tenant)?.workMs ?? 0;
   }
 }
+
+it("a snapshot counts towards its tenant's bytes with its size, until it is replaced or deleted", () => {
+  const node = new Shared();
+  node.send(appendTo("a", { count: 3 }));
+  const empty = node.usage("a").bytes;
+  const save = (before: number, bytes: number) =>
+    node.send(snapshotOf("a", before, "x".repeat(bytes)), "a", { bytes: empty + 10_000 });
+  expect([save(1, 9_000), save(1, 8_000), save(2, 9_000), save(2, 8_500)]).toEqual([
+    "bytes-limit",
+    "snapshot",
+    "bytes-limit",
+    "snapshot",
+  ]);
+  expect(node.usage("a").bytes - empty - ITEM_BYTES).toBeCloseTo(8_540, -2);
+  expect(node.send(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("bytes-limit");
+  node.send({ kind: "document", name: "a", key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null });
+  expect(node.usage("a").bytes).toBe(empty + ITEM_BYTES);
+  expect(node.send(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("consumer");
+});
 
 describe("the time of a node", () => {
   const floods: readonly (readonly [string, Request])[] = [

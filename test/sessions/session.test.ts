@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { everything } from "../../src/http/auth/auth.ts";
+import { APP_SNAPSHOT_KEY } from "../../src/log/documents.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -7,7 +8,7 @@ import { closeCodes, type SessionState, sessionLimits, TAIL_CREDIT } from "../..
 import type { Session } from "../../src/sessions/session.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
 import { problem } from "../api/harness.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { appendTo, snapshotOf } from "../storage/fixture.ts";
 import { type FakeWire, Place, settled } from "./scene.ts";
 
 let place: Place;
@@ -416,7 +417,7 @@ describe("a token", () => {
     place.run(appendTo("a"));
     const wires = [asks, follows, tails, events].map((opened) => opened.wire);
     expect(wires.map(({ closed }) => closed)).toEqual(Array(4).fill(expired));
-    expect(events.wire.said).toEqual([]);
+    expect(events.wire.said).toEqual([expect.stringMatching(/^event: caught-up/)]);
     expect(tails.wire.said.map(({ kind }) => kind)).toEqual(["tailing"]);
     expect(seqs(1)).toEqual([]);
   });
@@ -547,6 +548,50 @@ test("a session goes on from what was saved beside its socket", async () => {
   ]);
 });
 
+describe("a tail from the snapshot", () => {
+  beforeEach(() => {
+    place.run(appendTo("a", { count: 4 }));
+    place.run(snapshotOf("a", 2));
+  });
+
+  test("gets it once, in its first records, and pays for it with credit", async () => {
+    await say(tail(1, { from: "snapshot" }), tail(2, { from: 2 }));
+    place.run(appendTo("a"));
+    place.pass();
+    const [tailing, first, second] = wire.said.filter(({ tail }) => tail === 1);
+    const plain = wire.said.find(({ tail, kind }) => tail === 2 && kind === "records");
+    expect(tailing).toMatchObject({ next: 2, log_tail: 4 });
+    expect(first).toMatchObject({ snapshot: { before: 2, data: "before 2" }, next: 4 });
+    expect([second.snapshot, plain.snapshot, seqs(1)]).toEqual([undefined, undefined, [2, 3, 4]]);
+    expect(first.bytes).toBeGreaterThan(plain.bytes + "before 2".length);
+  });
+
+  const deletion = {
+    kind: "document",
+    name: "a",
+    key: APP_SNAPSHOT_KEY,
+    value: null,
+    expectedVersion: null,
+  } as const;
+  const trim = { kind: "trim", name: "a", before: 4 } as const;
+
+  test.each([
+    ["the newer one", [snapshotOf("a", 4), trim], { snapshot: { before: 4 }, records: [] }],
+    ["all records if it was deleted", [deletion], { snapshot: null, records: { length: 4 } }],
+    ["nothing if a trim has passed it", [trim], { kind: "trimmed", earliest: 4 }],
+  ])(
+    "that waited for credit gets %s, also after the object lost its memory",
+    async (_, meanwhile, expected) => {
+      await say(tail(1, { from: "snapshot", credit: 0 }));
+      session.gone();
+      ({ session, wire } = place.open(wire.saved ?? {}));
+      for (const command of meanwhile) place.run(command);
+      await say({ kind: "credit", tail: 1, bytes: 1_000 });
+      expect(wire.said.slice(1)).toMatchObject([expected]);
+    },
+  );
+});
+
 describe("a socket that is one tail", () => {
   const position = { name: "a", log: toIndex(2), next: toSeq(0), minIndex: toIndex(2), stalledAt: null };
   const only = (credit = 1_000) => [{ id: 0, ...position, credit }];
@@ -602,6 +647,7 @@ describe("a socket that is one tail", () => {
 
   test("for events says it so", async () => {
     open({ face: "events", grant, tails: only(1) });
+    expect(wire.said.shift()).toBe('event: caught-up\ndata: {"next":0}\n\n');
     place.run(appendTo("a", { count: 2 }));
     place.run({ kind: "close", name: "a", producer: null });
     place.pass();

@@ -103,6 +103,7 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
       "reached: a suffix was truncated",
       "reached: a superseded object found out",
       "reached: a write met a full disk",
+      "reached: an application saved its state",
       "reached: appends shared an entry",
       "reached: records were archived",
       "reached: records were not retained any more",

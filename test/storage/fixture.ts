@@ -105,3 +105,9 @@ export function configuration(index: number, voters: readonly number[]): Entry {
   const data = encodeConfiguration({ ...identity.configuration, voters });
   return createEntry(toIndex(index), 1, "configuration", data);
 }
+
+/** A command that saves a text as the snapshot of a log. */
+export function snapshotOf(name: string, before: number, text = `before ${before}`): Command {
+  const value = encodeRecords([{ format: "text", headers: [], value: new TextEncoder().encode(text) }]);
+  return { kind: "snapshot", name, before: toSeq(before), value };
+}

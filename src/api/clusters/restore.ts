@@ -5,6 +5,7 @@ import { Problem } from "../../http/problem.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import {
+  APP_SNAPSHOT_BYTES_MAX,
   ENTRY_BYTES_MAX,
   EXPIRES_AT_MAX,
   LOG_NAME_LENGTH_MAX,
@@ -99,6 +100,20 @@ const batch = z
 
 const consumer = z.strictObject({ kind: z.literal("consumer"), consumer: consumerName, position: seq });
 
+/** More than a record without headers adds to its value, bytes. */
+const framingBytes = 64;
+
+const snapshot = z.strictObject({
+  kind: z.literal("snapshot"),
+  before: seq,
+  value: z
+    .instanceof(Uint8Array)
+    .refine(
+      (value) => value.length <= APP_SNAPSHOT_BYTES_MAX + framingBytes && isBatch(value, 1),
+      "is damaged or too large",
+    ),
+});
+
 const finish = z.strictObject({
   kind: z.literal("finish"),
   tail: seq,
@@ -124,7 +139,7 @@ const command = z.strictObject({
   kind: z.literal("restore"),
   name: logName,
   from: origin,
-  step: z.discriminatedUnion("kind", [begin, batch, skip, consumer, finish]),
+  step: z.discriminatedUnion("kind", [begin, batch, skip, consumer, snapshot, finish]),
 });
 const commands = z.array(command).max(RESTORE_STEPS_MAX);
 

@@ -48,8 +48,7 @@ export const exportRecords = route({
     const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
     const page = { ...whole, next };
     // A page that begins after `from` would silently leave out records.
-    if (from !== undefined)
-      assertWithin({ at: "seq", seq: from }, { earliest: page.from, tail: page.tail }, name);
+    if (from !== undefined) assertWithin({ at: "seq", seq: from }, { ...page, earliest: page.from }, name);
     const lines = concat(page.batches.map((batch) => linesOf(page, batch)));
     return new Response(paidBody(c.req.raw, lines), {
       headers: {

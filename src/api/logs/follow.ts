@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
 import { mediaTypes } from "../../http/media-type.ts";
 import { type Payer, payers, readTooLate, UnreadBytes } from "../../http/payer.ts";
-import { nullIfProblem } from "../../http/problem.ts";
+import { nullIfProblem, Problem } from "../../http/problem.ts";
 import { pageHeaders } from "../../http/records-out/page-response.ts";
 import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
 import { invalidParameter } from "../../http/validation.ts";
@@ -46,10 +46,10 @@ export async function followBySocket(followed: Followed): Promise<Response> {
  */
 export async function followByEvents(followed: Followed): Promise<Response> {
   const lastEvent = lastEventId(followed);
-  const first = await followed.reader.page(lastEvent ?? followed.query.from, 0);
+  const first = await firstPage(followed, lastEvent);
   const { page, index } = first;
   const ofPage = pageHeaders(page, index);
-  if (lastEvent !== null && isEmpty(page) && isEnd(page))
+  if (lastEvent !== null && !page.snapshot && isEmpty(page) && isEnd(page))
     return new Response(null, { status: 204, headers: ofPage });
   const headers = { ...ofPage, "Content-Type": mediaTypes.events };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
@@ -67,6 +67,22 @@ export async function followByEvents(followed: Followed): Promise<Response> {
     payer: payers.get(followed.c.req.raw),
   });
   return new Response(stream, { headers });
+}
+
+/** The first page of an event stream. If a reader from the snapshot comes back to trimmed records, it gets the newer snapshot. */
+async function firstPage(
+  { reader, query: { from } }: Followed,
+  lastEvent: PageStart | null,
+): Promise<FoundPage> {
+  try {
+    return await reader.page(lastEvent ?? from, 0);
+  } catch (error) {
+    const isPassed = lastEvent !== null && error instanceof Problem && error.kind === "trimmed";
+    const again = isPassed && from.at === "snapshot" ? await reader.page(from, 0) : null;
+    // Without a snapshot, these are the records of the name's next life. They don't continue the reader's state.
+    if (!again?.page.snapshot) throw error;
+    return again;
+  }
 }
 
 /**

@@ -19,7 +19,7 @@ import {
   readHeaders,
   readQuery,
 } from "../../http/records-out/read-parameters.ts";
-import { recordOutput } from "../../http/records-out/schemas.ts";
+import { recordOutput, snapshotOfPage } from "../../http/records-out/schemas.ts";
 import { invalidParameter, invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { binary, noLog, route } from "../../routing/api-route.ts";
@@ -33,6 +33,7 @@ const limitDefault = 1_000;
 
 const pageOutput = z
   .object({
+    snapshot: snapshotOfPage,
     records: z.array(recordOutput),
     next: z.int().min(0).describe("Where the next page begins."),
     tail: z.int().min(0).describe("The log's next sequence number; in a cached page, at that time."),
@@ -75,7 +76,7 @@ export const readRecords = route({
           schema: {
             type: "string",
             description:
-              "The log is followed, with an event `record` for each record. An event `closed`, `deleted` or `trimmed` is the last one. If the events end without one of these, connect again.",
+              "The log is followed, with an event `record` for each record. With `from=snapshot`, an event `snapshot` comes first, if there is one. One event `caught-up` follows the records that the log had at the start. An event `closed`, `deleted` or `trimmed` is the last one. If the events end without one of these, connect again.",
           },
         },
       },
@@ -131,6 +132,12 @@ function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
   const format = negotiate(c);
   const form = isUpgrade(c) ? "socket" : format;
   const { called, query, header } = foreign[form === "socket" || form === "events" ? form : "page"];
+  if ((form === "raw" || form === "framed") && c.req.query("from") === "snapshot")
+    throw invalidParameter(
+      "query",
+      "from",
+      "is not for raw or framed bytes, which have no place for a snapshot",
+    );
   const issueOf = (name: string) => ({ path: [name], message: `is not for ${called}` });
   const parameters = query.filter((name) => c.req.query(name) !== undefined);
   if (parameters.length > 0) throw invalidRequest("query", parameters.map(issueOf));

@@ -66,7 +66,9 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
   let commands: RestoreCommand[] = [];
   let bytes = 0;
   for await (const command of steps) {
-    const more = command.step.kind === "batch" ? command.step.records.length : 0;
+    const { step } = command;
+    const more =
+      step.kind === "batch" ? step.records.length : step.kind === "snapshot" ? step.value.length : 0;
     if (commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > bytesMax)) {
       yield commands;
       commands = [];

@@ -1,5 +1,5 @@
 import { Connection, logPath } from "../../client/connection.ts";
-import { type LinesPage, linesPage, type Position, readLines } from "../../client/reading.ts";
+import { type LinesPage, linesPage, readLines, type Start } from "../../client/reading.ts";
 import { command, globalOptions, log, option, position, whole } from "../command.ts";
 import { connect } from "../connect.ts";
 import { type OutputFormat, outputFormats, shown, writeOut } from "../files/write-out.ts";
@@ -23,7 +23,7 @@ export const read = command({
     log,
     from: option(
       "--from <PLACE>",
-      "a sequence number, earliest, -N (the last N) or time:2026-01-31T08:00Z",
+      "a sequence number, earliest, snapshot, -N (the last N) or time:2026-01-31T08:00Z",
       position,
       "earliest",
     ),
@@ -69,7 +69,7 @@ export const tail = command({
     follow: option("-f, --follow", "wait for more"),
     place: option(
       "--from <PLACE>",
-      "begin there instead: a sequence number, earliest, tail or time:2026-01-31T08:00Z",
+      "begin there instead: a sequence number, earliest, tail, snapshot or time:2026-01-31T08:00Z",
       position,
     ),
     format,
@@ -95,7 +95,7 @@ const waitMs = 30_000;
 export async function* followLines(
   connection: Connection,
   path: string,
-  from: Position,
+  from: Start,
 ): AsyncGenerator<LinesPage> {
   // The first read is linearizable, so it sees all earlier appends. Later pages need not ask the leader.
   let page = await linesPage(connection, path, { from });

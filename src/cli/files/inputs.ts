@@ -25,7 +25,7 @@ export async function inputsOf(paths: readonly string[]): Promise<readonly Input
 }
 
 /** Throws `Failure` if the path does not exist, or is a directory. */
-async function assertFile(path: string): Promise<Stats> {
+export async function assertFile(path: string): Promise<Stats> {
   const found = await stat(path).catch(() => null);
   if (found === null) throw new Failure(`There is no file ${path}.`);
   if (found.isDirectory()) throw new Failure(`${path} is a directory: name its files.`);

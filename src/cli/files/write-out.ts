@@ -57,10 +57,16 @@ export function shown(lines: readonly string[], format: OutputFormat, isOnTermin
 }
 
 function withPlace(line: string, isOnTerminal: boolean): readonly Buffer[] {
-  const { seq, timestamp, headers } = JSON.parse(line) as {
-    readonly seq: number;
+  const {
+    before,
+    seq = `snapshot before ${before}`,
+    timestamp,
+    headers = {},
+  } = JSON.parse(line) as {
+    readonly before?: number;
+    readonly seq?: number;
     readonly timestamp: number;
-    readonly headers: Readonly<Record<string, string>>;
+    readonly headers?: Readonly<Record<string, string>>;
   };
   const named = Object.entries(headers).map(([name, value]) => ` ${name}=${value}`);
   const place = styled("dim", visible(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`));

@@ -9,7 +9,10 @@ const limit = (min: number, description: string) =>
 export const limitsJson = z
   .strictObject({
     appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),
-    bytes: limit(0, "Records that can still be read, and 1 KiB for each log and each consumer."),
+    bytes: limit(
+      0,
+      "Records that can still be read, snapshots, and 1 KiB for each log, consumer and snapshot.",
+    ),
     logs: limit(0, "Logs that exist."),
     subscriptions: limit(0, "Subscriptions that the tenant's tokens have made."),
   })

@@ -1,4 +1,5 @@
 import { ByteWriter } from "../../log/bytes.ts";
+import type { StoredAppSnapshot } from "../../log/documents.ts";
 import { BatchReader, type LogRecord } from "../../log/records.ts";
 import type { Page } from "../../transport/protocol.ts";
 import { closeObject, comma, plainEnd, quote } from "../json-scanner.ts";
@@ -46,6 +47,21 @@ function writeRecords(out: ByteWriter, page: PageRecords, format: ManyFormat): v
   });
 }
 
+/** A snapshot as JSON. `isLine`: without line ends. */
+export function snapshotJson({ before, timestamp, value }: StoredAppSnapshot, isLine: boolean): string {
+  const out = new ByteWriter(value.length + framingBytes.json);
+  const batch = new BatchReader(value);
+  batch.next();
+  out.text(`{"before":${before},"timestamp":${timestamp}`);
+  new RecordJson(out, { isLine }).value(batch);
+  return `${decoder.decode(out.finish())}}`;
+}
+
+/** The member `snapshot` of a page in JSON, with its comma. Empty unless the page is from the snapshot. */
+export function snapshotMember({ snapshot }: Page): string {
+  return snapshot === undefined ? "" : `"snapshot":${snapshot && snapshotJson(snapshot, false)},`;
+}
+
 /** A record at its place in its log. */
 interface PlacedRecord {
   readonly seq: number;
@@ -87,6 +103,7 @@ export function recordsOf(page: Page): readonly PlacedRecord[] {
 }
 
 const encoder = new TextEncoder();
+const decoder = new TextDecoder();
 const bytesOf = (text: string): Uint8Array => encoder.encode(text);
 
 const parts = {
@@ -133,11 +150,12 @@ export class RecordJson {
     const headers = batch.headers();
     if (headers.length === 0) out.bytes(parts.noHeaders);
     else out.text(JSON.stringify(Object.fromEntries(headers)));
-    this.#value(batch);
+    this.value(batch);
     out.number(closeObject, 1);
   }
 
-  #value(batch: BatchReader): void {
+  /** Writes the member that holds the value of the current record of `batch`, after a comma. */
+  value(batch: BatchReader): void {
     const { format, bytes, start, end } = batch;
     if (format === "json") {
       this.#out.bytes(parts.json);

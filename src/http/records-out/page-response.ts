@@ -3,7 +3,7 @@ import { isEnd } from "../../transport/answers.ts";
 import type { Page, PageStart } from "../../transport/protocol.ts";
 import { mediaTypes, type PageFormat } from "../media-type.ts";
 import { paidBody, paidPages, payers } from "../payer.ts";
-import { type ManyFormat, pageBytes, recordsOf } from "./page-body.ts";
+import { type ManyFormat, pageBytes, recordsOf, snapshotJson, snapshotMember } from "./page-body.ts";
 
 /** A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as `paidBody`. */
 export function pageResponse(request: Request, asked: AskedPage, page: Page, index: number): Response {
@@ -33,12 +33,14 @@ export function pageHeaders(page: Page, index: number): HeaderValues {
   };
 }
 
-/** The texts around the records of a page, and between its parts. Only JSON has any. */
+/** The texts around the records of a page, and between its parts. In NDJSON, a snapshot is the first line. */
 function envelope(format: ManyFormat, page: Page) {
-  if (format !== "json") return { before: "", between: "", after: "" };
+  const { snapshot } = page;
+  if (format !== "json")
+    return { before: snapshot ? `${snapshotJson(snapshot, true)}\n` : "", between: "", after: "" };
   const { next, tail, complete } = page;
   const rest = JSON.stringify({ next, tail, complete, closed: isEnd(page) });
-  return { before: '{"records":[', between: ",", after: `],${rest.slice(1)}` };
+  return { before: `{${snapshotMember(page)}"records":[`, between: ",", after: `],${rest.slice(1)}` };
 }
 
 /** The bytes of one record; 204 if there is none yet. */

@@ -3,7 +3,7 @@ import { instantOf } from "../instant.ts";
 import { accessTokenQuery, consistencyQuery, naturalParameter } from "../parameters.ts";
 import * as z from "../zod.ts";
 
-const placePattern = /^(earliest|tail|0|-?[1-9][0-9]*)$/;
+const placePattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
 const timePrefix = "time:";
 
 /** The most records of one page. A longer read takes several pages. */
@@ -23,7 +23,7 @@ const fromParameter = z
   .openapi({
     type: "string",
     description:
-      "Where to begin: a sequence number, `earliest`, `tail` (the next record), `-N` (the last N records), or `time:T` (the first record that was appended at T or later: ms since the epoch, or RFC 3339, whose + is written %2B).",
+      "Where to begin: a sequence number, `earliest`, `tail` (the next record), `snapshot` (the log's snapshot, and the records after it), `-N` (the last N records), or `time:T` (the first record that was appended at T or later: ms since the epoch, or RFC 3339, whose + is written %2B).",
   });
 
 export const readQuery = z
@@ -46,7 +46,7 @@ export const readQuery = z
     }),
     wait: naturalParameter(0, 30_000).default(0).openapi({
       description:
-        "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log. For events, it is the time between heartbeats, at least 1,000. Not for a WebSocket.",
+        "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log, or with `from=snapshot`. For events, it is the time between heartbeats, at least 1,000. Not for a WebSocket.",
       default: 0,
     }),
     lastEventId: z.string().optional().openapi({
@@ -61,6 +61,10 @@ export const readQuery = z
   .refine(({ from, until }) => until === undefined || from.at !== "seq" || from.seq <= until, {
     path: ["until"],
     message: "must not be less than from",
+  })
+  .refine(({ from, until }) => until === undefined || from.at !== "snapshot", {
+    path: ["until"],
+    message: "is not for from=snapshot: the snapshot may lie beyond it",
   });
 
 export const readHeaders = z.object({
@@ -75,8 +79,8 @@ export type ReadQuery = z.infer<typeof readQuery>;
 
 /** A place in a log, or an error text. */
 function placeStart(text: string): PageStart | string {
-  if (!placePattern.test(text)) return "must be a sequence number, earliest, tail, -N or time:T";
-  if (text === "earliest" || text === "tail") return { at: text };
+  if (!placePattern.test(text)) return "must be a sequence number, earliest, tail, snapshot, -N or time:T";
+  if (text === "earliest" || text === "tail" || text === "snapshot") return { at: text };
   const number = Number(text);
   if (!Number.isSafeInteger(number)) return "must be at most 2^53 - 1";
   return text.startsWith("-") ? { at: "last", count: -number } : { at: "seq", seq: number };

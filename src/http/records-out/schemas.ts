@@ -39,3 +39,24 @@ export const recordOutput = z
     example: { seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } },
     description: "Exactly one of `data`, `json` and `base64`.",
   });
+
+/** A log's snapshot in JSON. */
+export const snapshotOutput = z
+  .object({
+    before: z.int().min(0).describe("The value is the state that the records before this one result in."),
+    timestamp: z.int().describe("When it was stored, ms since the epoch."),
+    ...recordOutput.pick({ data: true, json: true, base64: true }).shape,
+  })
+  .openapi("Snapshot", {
+    example: { before: 2, timestamp: 1767225600000, json: { count: 2 } },
+    description:
+      "The state of an application at a place in its log. Exactly one of `data`, `json` and `base64`.",
+  });
+
+/** The member `snapshot` of a page. */
+export const snapshotOfPage = z
+  .union([snapshotOutput, z.null()])
+  .optional()
+  .describe(
+    "Only at the start of a read from `snapshot`: the state before the records. Null: there is none.",
+  );

@@ -1,3 +1,4 @@
+import { documentGrowth } from "../../log/documents.ts";
 import { batchOf } from "../../log/entry-codec.ts";
 import { CATALOGUE, TENANTS_LOG } from "../../log/limits.ts";
 import type { LogEntry } from "../../log/types.ts";
@@ -134,12 +135,12 @@ function makesRoom(entry: LogEntry): boolean {
   return entry.kind === "delete" || (entry.kind === "alter" && entry.trims && entry.batch === null);
 }
 
-/** Whether an entry brings records, or a new log or document, such as a consumer. */
+/** Whether an entry brings records, a new log, a new document such as a consumer, or a larger snapshot. */
 function isGrowth(entry: LogEntry, logs: LogView): boolean {
   // The ways out of a full cluster stay open: to limit a tenant, and to make another cluster.
   const name = "name" in entry ? entry.name : logs.lifeOf(entry.log)?.name;
   if (name === TENANTS_LOG || name === CATALOGUE) return false;
-  if (entry.kind === "document") return entry.value !== null && logs.document(entry.log, entry.key) === null;
+  if (entry.kind === "document") return documentGrowth(entry, logs) > 0;
   return entry.kind === "create" || batchOf(entry) !== null;
 }
 

@@ -1,12 +1,12 @@
-import type { LogId } from "../../log/types.ts";
+import { type LogId, toSeq } from "../../log/types.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import { advanced } from "../../soft-invariant.ts";
 import { isEnd } from "../../transport/answers.ts";
 import { costMs, type Pace, resultCostMs } from "../../transport/pace.ts";
-import type { QueryResult } from "../../transport/protocol.ts";
+import type { Page, PageStart, QueryResult } from "../../transport/protocol.ts";
 import { PartsMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
-import type { Replica, Subscriber, TailEnd } from "./replica.ts";
+import type { Replica, Subscriber, TailEnd, TailPosition } from "./replica.ts";
 
 /** How subscribers are served. */
 export interface FanOutOptions {
@@ -228,12 +228,12 @@ export class FanOut {
 
   /** The next page of a subscriber. It is read only once for all subscribers at the same position. */
   #page({ position, tenant }: Subscriber, replica: Replica, index: Index): QueryResult | PartsMissing | null {
-    const { name, log, next: seq } = position;
-    const place = `${log}:${seq}`;
+    const { name, log, next: seq, awaitsSnapshot } = position;
+    const place = `${log}:${awaitsSnapshot ? "snapshot" : seq}`;
     const before = this.#pages.get(place);
     if (before !== undefined) return before;
     const { pageRecords: recordsMax, pageBytes: bytesMax } = this.#options;
-    const from = { at: "seq", seq } as const;
+    const from: PageStart = awaitsSnapshot ? { at: "snapshot" } : { at: "seq", seq };
     const page = replica.page({ name, from, until: null, recordsMax, bytesMax }, index);
     if (page instanceof PartsMissing) return page;
     if (page !== null) replica.pace.charge(tenant, resultCostMs(page));
@@ -267,12 +267,12 @@ export class FanOut {
       this.#end(subscriber, why ?? { kind: "deleted" });
       return;
     }
-    const hasRecords = result.next > position.next;
+    const hasRecords = result.next > position.next || position.awaitsSnapshot === true;
     if (hasRecords) {
       const bytes = subscriber.send(result);
       sent.pages += 1;
       sent.bytes += bytes;
-      subscriber.move({ ...position, credit: position.credit - bytes, next: result.next, stalledAt: null });
+      subscriber.move(positionAfter(position, result, bytes));
     }
     // If its connection was lost or closed just now, the subscriber has left, like all others on that connection.
     if (!this.#isHere(subscriber)) return;
@@ -290,10 +290,26 @@ export class FanOut {
   }
 }
 
+/** The position after a page that took `bytes` of credit. */
+function positionAfter(
+  { awaitsSnapshot: _, catchUpTo = toSeq(0), ...position }: TailPosition,
+  { next }: Page,
+  bytes: number,
+): TailPosition {
+  return {
+    ...position,
+    credit: position.credit - bytes,
+    next,
+    stalledAt: null,
+    ...(next < catchUpTo && { catchUpTo }),
+  };
+}
+
 /** Why the subscriber can't get more records; null: it can. */
 function endBefore({ position }: Subscriber, result: QueryResult | null): TailEnd | null {
   if (result === null) return { kind: "unreadable" };
   if (result.kind === "moved") return { kind: "moved" };
   if (result.kind !== "page" || result.log !== position.log) return { kind: "deleted" };
-  return result.earliest > position.next ? { kind: "trimmed", earliest: result.earliest } : null;
+  const first = position.awaitsSnapshot ? result.from : position.next;
+  return result.earliest > first ? { kind: "trimmed", earliest: result.earliest } : null;
 }

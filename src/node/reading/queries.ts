@@ -1,4 +1,4 @@
-import { storedQuotas } from "../../log/documents.ts";
+import { appSnapshotOf, storedQuotas } from "../../log/documents.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { allSlots, hasSlot, holds, isWhole, movedTo, type Slots, slotOf } from "../../log/slot.ts";
 import { isIncomplete } from "../../log/state.ts";
@@ -198,12 +198,22 @@ function page(query: PageQuery, life: Life, reading: Reading): Page {
   const { seq: tail, timestamp } = view.tail(log);
   const { earliest } = state;
   const end = Math.min(query.until ?? tail, tail);
-  const from = toSeq(firstSeq(query.from, life, tail, reading));
+  const snapshot = query.from.at === "snapshot" ? appSnapshotOf(log, view) : undefined;
+  const from = snapshot?.before ?? toSeq(firstSeq(query.from, life, tail, reading));
   const { recordsMax, bytesMax } = query;
-  const batches = readSpans(reading, spansOf(life, view, from, end), { recordsMax, bytesMax });
+  const spans = from < earliest ? [] : spansOf(life, view, from, end);
+  const batches = readSpans(reading, spans, { recordsMax, bytesMax });
   const next = toSeq(Math.min(endOf(batches) ?? from, from + recordsMax));
   const positions = { from, next, tail, earliest, complete: next >= end };
-  return { kind: "page", log, ...positions, batches, state, timestamp };
+  return {
+    kind: "page",
+    log,
+    ...positions,
+    batches,
+    state,
+    timestamp,
+    ...(snapshot !== undefined && { snapshot }),
+  };
 }
 
 /**
@@ -244,11 +254,19 @@ function firstSeq(from: PageStart, life: Life, tail: number, reading: Reading): 
       return earliest;
     case "tail":
       return tail;
+    case "snapshot":
+      return firstEver(life, reading.view);
     case "last":
       return Math.max(earliest, tail - from.count);
     case "time":
       return seekTime(spansOf(life, reading.view, earliest, tail), reading, from.timestamp) ?? tail;
   }
+}
+
+/** The first record that a log ever had. Without a snapshot, a state needs all records from there on. */
+function firstEver({ state }: Life, view: LogView): Seq {
+  const [root] = state.fork?.lineage ?? [];
+  return root === undefined ? state.start : (view.lifeOf(root.log)?.state.start ?? toSeq(0));
 }
 
 /** Records of one life. Those before `archived` are in volumes. */

@@ -102,6 +102,10 @@ export interface TailPosition {
   readonly credit: number;
   /** A node can serve the subscriber only once it knows that this index is committed. */
   readonly minIndex: Index;
+  /** The next page begins with the log's snapshot, as it is then. */
+  readonly awaitsSnapshot?: true;
+  /** The log's tail when the subscriber began. Absent once everything before it was sent: the subscriber has caught up. */
+  readonly catchUpTo?: Seq;
   /** When a record began to wait for credit, ms since the epoch; null: no record waits. */
   readonly stalledAt: number | null;
 }

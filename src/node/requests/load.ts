@@ -1,3 +1,4 @@
+import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
 import type { Command } from "../../log/types.ts";
 import { costMs, Shares } from "../../transport/pace.ts";
 import type { FailureReason, Request } from "../../transport/protocol.ts";
@@ -88,7 +89,12 @@ const isReader = ({ kind }: Request): boolean => kind === "query";
 export function requestCostMs(request: Request): number {
   if (request.kind !== "command" && request.kind !== "commands") return costMs.request;
   const commands = request.kind === "commands" ? request.commands.length : 1;
-  return costMs.write + commands * costMs.item + bytesOf(request) * costMs.byteTaken;
+  // Even for a small snapshot, the leader reads the present one, which may be large.
+  const readBytes =
+    request.kind === "command" && request.command.kind === "snapshot" ? APP_SNAPSHOT_BYTES_MAX : 0;
+  return (
+    costMs.write + commands * costMs.item + bytesOf(request) * costMs.byteTaken + readBytes * costMs.byteSent
+  );
 }
 
 /** The bytes of a request's commands. Other requests are small, and bounded by their number. */
@@ -110,7 +116,10 @@ export function payloadBytes(command: Command): number {
       return command.batch?.records.byteLength ?? 0;
     case "document":
       return command.value?.byteLength ?? 0;
+    case "snapshot":
+      return command.value.byteLength;
     case "restore":
+      if (command.step.kind === "snapshot") return command.step.value.byteLength;
       return command.step.kind === "batch" ? command.step.records.byteLength : 0;
     case "trim":
     case "close":

@@ -1,4 +1,4 @@
-import { ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../../log/documents.ts";
+import { documentGrowth, ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../../log/documents.ts";
 import { batchOf } from "../../log/entry-codec.ts";
 import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
 import { allSlots, hasSlot, holds, slotOf } from "../../log/slot.ts";
@@ -166,7 +166,7 @@ function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): Failur
 }
 
 const mayGrow = ({ kind, name }: Command): boolean =>
-  ["append", "create", "consumer", "restore"].includes(kind) || name === ALIASES_LOG;
+  ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || name === ALIASES_LOG;
 
 /** The most that commands can add. */
 function growthMax(commands: readonly Command[]): Usage {
@@ -176,11 +176,7 @@ function growthMax(commands: readonly Command[]): Usage {
 
 /** What an entry adds. `view` does not include the entry. This function reads only what the decision has just read. */
 function growthOf(entry: LogEntry, view: LogView): Usage {
-  if (entry.kind === "document")
-    return {
-      logs: 0,
-      bytes: entry.value !== null && view.document(entry.log, entry.key) === null ? ITEM_BYTES : 0,
-    };
+  if (entry.kind === "document") return { logs: 0, bytes: documentGrowth(entry, view) };
   const logs = entry.kind === "create" ? 1 : 0;
   const isNewName = entry.kind === "create" && view.life(entry.name) === null;
   return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
@@ -205,14 +201,14 @@ export function usageOf(
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
   let [logs, bytes] = [0, ownAliases.length * ITEM_BYTES];
-  for (const { documents, hasForks, ...head } of holdings) {
+  for (const { documents, appSnapshotBytes, hasForks, ...head } of holdings) {
     if (systemLogs.includes(head.life.name)) continue;
     const { id, deleted } = head.life;
     const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;
     bytes += ITEM_BYTES + heldBytes(head, first, storage, upTo);
     if (!deleted) logs += 1;
-    // The rows of a log's consumers are removed only with its last record.
-    if (!deleted || Number.isFinite(first)) bytes += documents * ITEM_BYTES;
+    // The rows of a log's documents are removed only with its last record.
+    if (!deleted || Number.isFinite(first)) bytes += documents * ITEM_BYTES + appSnapshotBytes;
   }
   const rows = found.reduce(
     (sum, { documents }) => sum + 1 + documents,

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { retentionText } from "../../wording/settings.ts";
@@ -9,6 +10,7 @@ import { Fact, Failure, Menu, Time } from "../widgets.tsx";
 import { AppendForm } from "./append-form.tsx";
 import { Consumers } from "./consumers.tsx";
 import { changesOf } from "./log-actions.tsx";
+import { RecordItem, shownOf } from "./record-item.tsx";
 import { RecordsPane, useRecords } from "./records-pane.tsx";
 
 /** How often the facts of the log are asked for, ms. */
@@ -41,6 +43,7 @@ function FoundLog({ value, error, again }: Asked<LogDescription> & { readonly va
       <Facts of={description} />
       <RecordsPane {...reading} />
       {!description.closed && session.allows("append", log.name) && <AppendForm log={log} />}
+      <SnapshotOf log={log} />
       <Consumers log={log} description={value} />
       <Forks of={value} />
     </>
@@ -81,6 +84,28 @@ function Facts({ of: log }: { readonly of: LogDescription }) {
       {log.restored?.whole === false && <Fact name="Restored">not whole yet</Fact>}
       {log.closed && <Fact name="State">closed</Fact>}
     </dl>
+  );
+}
+
+/** The log's snapshot; nothing if it has none. It may be large, so it is asked for only once. */
+function SnapshotOf({ log }: { readonly log: Log }) {
+  const { value, error } = useAnswer(async (signal) => {
+    const snapshot = await log.snapshot({ consistency: "local", signal });
+    return snapshot && shownOf({ ...snapshot, seq: snapshot.before, headers: {} });
+  }, log.name);
+  if (!value) return <Failure of={error} />;
+  return (
+    <section aria-labelledby="snapshot">
+      <h2 id="snapshot">Snapshot</h2>
+      <p class="soft">
+        The state before record {value.seq.toLocaleString("en")}, as it was when you opened this log.
+      </p>
+      <div class="box records single">
+        <ol>
+          <RecordItem record={value} isOpen={false} />
+        </ol>
+      </div>
+    </section>
   );
 }
 

@@ -293,3 +293,12 @@ test("a log whose restore has not ended says so", async () => {
   await page.goto(`${cluster.url}/#/logs/begun`);
   await page.getByText("not whole yet").waitFor();
 });
+
+test("a log's snapshot is shown below its records, and opens like a record", async () => {
+  await log.saveSnapshot(200, { json: { sum: 19_900 } });
+  await page.reload();
+  const section = page.getByRole("region", { name: "Snapshot" });
+  await section.getByText("The state before record 200").waitFor();
+  await section.locator("summary").click();
+  expect(await section.locator("pre").textContent()).toBe('{\n  "sum": 19900\n}');
+});

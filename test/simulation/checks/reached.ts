@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX } from "../../../src/log/documents.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/log/documents.ts";
 import { isDeletable } from "../clients/log-names.ts";
 import type { Marks } from "../world/trace.ts";
 import { hasPassedOn } from "./consumers.ts";
@@ -22,6 +22,7 @@ function deedsOf(life: ReplayedLife): readonly string[] {
     ...(source?.source === undefined || source.source === null ? [] : ["a fork was forked"]),
     ...(source !== null && source.endedAt < life.endedAt ? ["a fork outlived its source"] : []),
     ...([...consumers].some((key) => hasPassedOn(life, key)) ? ["a lease passed to another holder"] : []),
+    ...(documents.some(({ key }) => key === APP_SNAPSHOT_KEY) ? ["an application saved its state"] : []),
     ...(state.closed ? ["a log was closed"] : []),
     ...(!isDeletable(name) && Number.isFinite(life.endedAt) ? ["a log's time was over"] : []),
     ...(!isDeletable(name) && state.earliest > state.start ? ["records were not retained any more"] : []),

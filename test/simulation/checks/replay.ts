@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX } from "../../../src/log/documents.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/log/documents.ts";
 import { decodeLogEntry } from "../../../src/log/entry-codec.ts";
 import type {
   AlterEntry,
@@ -145,6 +145,11 @@ export class Replay {
   #document(index: Index, life: ReplayedLife, { key, value }: DocumentEntry, madeAt: number): void {
     life.documents.push({ index, key, value, madeAt });
     if (key.startsWith(CONSUMER_PREFIX)) requireNext(life, key, index);
+    const saved = key === APP_SNAPSHOT_KEY ? life.appSnapshot(index) : null;
+    if (saved === null) return;
+    const least = Math.max(life.state.earliest, (life.appSnapshot(index - 1)?.before ?? -1) + 1);
+    require(saved.before >= least && saved.before <= life.tail, "replay", () =>
+      `entry ${index} puts the snapshot of ${life.name} before ${saved.before}, outside of [${least}, ${life.tail}]`);
   }
 
   /** A trim by time alone does not count as a use of the log. */

@@ -1,5 +1,6 @@
+import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/log/documents.ts";
 import { slotOf } from "../../../src/log/slot.ts";
-import type { LogState, Volume } from "../../../src/log/types.ts";
+import type { AppSnapshot, LogState, Volume } from "../../../src/log/types.ts";
 import type { Index } from "../../../src/raft/types.ts";
 
 /** A life of a log as one of its entries left it. */
@@ -113,6 +114,17 @@ export class ReplayedLife {
   /** Whether forks, or forks of forks, still show records of it. */
   isHeldAt(index: number): boolean {
     return this.forks.some((fork) => fork.id <= index && (fork.isPresentAt(index) || fork.isHeldAt(index)));
+  }
+
+  /** The application's snapshot as of `index`. */
+  appSnapshot(index: number): AppSnapshot | null {
+    const value = this.document(APP_SNAPSHOT_KEY, index)?.value ?? null;
+    return value && decodeAppSnapshot(value);
+  }
+
+  /** The first record that it ever had, its sources' records included. */
+  get firstEver(): number {
+    return this.source?.firstEver ?? this.state.start;
   }
 
   /** The newest entry of a document as of `index`. */

@@ -38,14 +38,18 @@ function problemOf(page: Page, start: PageStart, life: ReplayedLife, index: numb
   if (page.tail !== tail || page.earliest !== earliest || page.state.closed !== closed)
     return `[${page.earliest}, ${page.tail}), not [${earliest}, ${tail})`;
   const { from, next, complete, batches } = page;
-  if (from !== beginning(start, earliest, tail)) return `begins at ${from}`;
+  const snapshot = start.at === "snapshot" ? life.appSnapshot(index) : undefined;
+  if (page.snapshot?.before !== snapshot?.before || String(page.snapshot?.value) !== String(snapshot?.value))
+    return `has the snapshot before ${page.snapshot?.before}`;
+  if (from !== (snapshot?.before ?? beginning(start, life, earliest, tail))) return `begins at ${from}`;
+  if (from < earliest) return batches.length === 0 ? null : "shows trimmed records";
   const isWhole = complete === next >= tail && (from >= tail || next > from);
   const records = recordsIn(batches, from, next);
   const isSame = records.length === next - from && records.every((it, i) => it === life.records[from + i]);
   return isWhole && isSame ? null : `[${from}, ${next}) shows ${records.length} records`;
 }
 
-function beginning(start: PageStart, earliest: number, tail: number): number {
+function beginning(start: PageStart, life: ReplayedLife, earliest: number, tail: number): number {
   switch (start.at) {
     case "seq":
       return Math.max(start.seq, earliest);
@@ -53,6 +57,8 @@ function beginning(start: PageStart, earliest: number, tail: number): number {
       return earliest;
     case "tail":
       return tail;
+    case "snapshot":
+      return life.firstEver;
     case "last":
       return Math.max(earliest, tail - start.count);
     case "time":

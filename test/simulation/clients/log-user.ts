@@ -47,12 +47,11 @@ export abstract class LogUser extends Client {
       histories.fail(open);
   }
 
-  /** At any node, from anywhere in the log. */
-  protected read(log: LogHistory): void {
+  /** At any node, by default from anywhere in the log. */
+  protected read(log: LogHistory, from = this.#drawStart(log)): void {
     const { histories, world } = this.ground;
     const { random } = world;
     const { name } = log;
-    const from = this.#drawStart(log);
     const limits = { recordsMax: random.pick([1, 5, 50]), bytesMax: random.pick([1, 10_000]), waitMs: 0 };
     const query = { kind: "page", name, from, until: null, ...limits } as const;
     const consistency = random.pick(["linearizable", "local"] as const);

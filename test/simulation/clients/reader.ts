@@ -151,7 +151,8 @@ export class Reader extends Client {
       case "last":
         return Math.max(0, tail - from.count);
       case "time":
-        throw new Error("no reader of the simulation begins at a time");
+      case "snapshot":
+        throw new Error(`this reader never begins at a ${from.at}`);
     }
   }
 }

@@ -11,6 +11,7 @@ import { logName } from "./log-names.ts";
 import { Mover } from "./mover.ts";
 import { Producer } from "./producer.ts";
 import { Reader } from "./reader.ts";
+import { Summarizer } from "./summarizer.ts";
 
 /** Starts all clients of a run. */
 export function startClients(ground: Ground): void {
@@ -30,5 +31,6 @@ export function startClients(ground: Ground): void {
   several(plan.clients.leaseHolders, (i) => new LeaseHolder(ground, logOf(0), i));
   several(plan.clients.expirers, () => new Expirer(ground));
   several(plan.clients.fillers, (i) => new Filler(ground, ground.histories.log(logName("filled", i))));
+  several(plan.clients.summarizers, () => new Summarizer(ground));
   if (plan.clock.isExact) new Latecomer(ground).start();
 }

@@ -290,4 +290,11 @@ export const logMutants: readonly Mutant[] = [
     original: 'if (command.kind === "create") times.push(changedAt.settings);',
     fault: "",
   },
+  {
+    name: "an older snapshot of a log replaces a newer one",
+    suits: (plan) => isLively(plan) && plan.clients.summarizers > 0,
+    file: "src/log/decide-document.ts",
+    original: "present.before >= before",
+    fault: "present.before === before",
+  },
 ];

@@ -35,14 +35,22 @@ export function drawPlan(seed: number): Plan {
   const whole = withForks(random.chance(0.6) ? withSleep(plan, random) : plan, random);
   const peopled = withCrowd(withLeases(withStranger(whole, every(2)), random), random);
   const timed = withExactClocks(withArchive(withSmallDisks(peopled, random), random), random);
-  return { ...timed, nemesis: { ...timed.nemesis, splitLivesEveryMs: every(4) } };
+  return withSummarizers({ ...timed, nemesis: { ...timed.nemesis, splitLivesEveryMs: every(4) } }, seed);
 }
 
 const endless = { storageBytesMax: Number.MAX_SAFE_INTEGER };
 
 const noArchive = { isThere: false, loss: 0, lostAnswer: 0, doubling: 0, slow: 0, damage: 0, timeoutMs: 0 };
 
-const drawnLater = { lullEveryMs: 0, lullMsMax: 0, forkers: 0, expirers: 0, leaseHolders: 0, fillers: 0 };
+const drawnLater = {
+  lullEveryMs: 0,
+  lullMsMax: 0,
+  forkers: 0,
+  expirers: 0,
+  leaseHolders: 0,
+  fillers: 0,
+  summarizers: 0,
+};
 
 const sleepUndisturbed = { evictSleepers: 0, crashSleeper: 0, cutSleeper: 0 };
 
@@ -139,6 +147,15 @@ function withArchive(plan: Plan, random: Random): Plan {
 function withExactClocks(plan: Plan, random: Random): Plan {
   if (!random.chance(0.3)) return plan;
   return { ...plan, clock: { ...plan.clock, isExact: true, drift: 0, jumpEveryMs: 0, jumpMsMax: 0 } };
+}
+
+/** One seed in 18 has clients that save snapshots. The rule draws nothing, and leaves out the seeds that tests have chosen. */
+function withSummarizers(plan: Plan, seed: number): Plan {
+  if (seed % 18 !== 15) return plan;
+  return {
+    ...plan,
+    clients: { ...plan.clients, summarizers: 2, forkers: Math.max(1, plan.clients.forkers) },
+  };
 }
 
 type Tail = Pick<NodeOptions, "tailEntries" | "tailBytes" | "deadRowsMax">;

@@ -128,6 +128,7 @@ export interface ClientsPlan {
   readonly expirers: number;
   readonly leaseHolders: number;
   readonly fillers: number;
+  readonly summarizers: number;
   /** Times in which no client asks for anything. */
   readonly lullEveryMs: number;
   readonly lullMsMax: number;
