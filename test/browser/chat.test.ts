@@ -1,5 +1,6 @@
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
+import { Timberline } from "../../src/client/index.ts";
 import { crashLeaderOf } from "../examples/crash.ts";
 import { Example } from "../examples/example.ts";
 import { useSite } from "../examples/site.ts";
@@ -59,4 +60,22 @@ test("the chat of examples/ lets nobody in without the password, and people can'
   expect((await as("ann:wrong", "GET", "/")).status).toBe(401);
   expect((await as("agent:people", "GET", "/")).status).toBe(401);
   expect((await as("ann:people", "POST", "/log/v1/logs/room/records")).status).toBe(403);
+});
+
+test("the chat of examples/ saves a snapshot, from which a page knows who wrote long ago", async () => {
+  const log = new Timberline({ url: site.url }).log("room");
+  await log.create();
+  await log.append(
+    Array.from({ length: 120 }, (_, i) => ({ json: { name: i === 0 ? "bob" : "eve", text: `${i}` } })),
+  );
+  const headers = { Authorization: `Basic ${btoa("ann:people")}` };
+  await fetch(`${site.url}/messages/last`, { method: "PUT", body: "the last", headers });
+  await expect.poll(() => log.snapshot(), { timeout: 30_000 }).not.toBeNull();
+  await log.trim(120);
+  const { page } = await browser.open(site.url);
+  await seen(page, "ann: the last");
+  expect([await page.locator("li").count(), await page.textContent("p")]).toEqual([
+    100,
+    expect.stringContaining("bob, eve"),
+  ]);
 });

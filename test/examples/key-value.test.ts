@@ -68,14 +68,14 @@ test("a watch misses nothing and doubles nothing while the leader crashes", asyn
 });
 
 /** Appends commands up to this revision, after which there is a snapshot. */
-async function growTo(revision: number, name: string, values: (i: number) => string = String): Promise<void> {
+async function growTo(revision: number, name: string): Promise<void> {
   const store = instance(name);
   await store.set("first", "1");
   const log = new Timberline({ url: cluster.url }).log(`${name}/commands`);
   const producer = log.producer();
   const { tail } = await log.describe();
   for (let i = tail; i < revision - 1; i += 1)
-    producer.append({ json: { key: `key-${i % 100}`, value: values(i) } });
+    producer.append({ json: { key: `key-${i % 100}`, value: String(i) } });
   await producer.close();
   expect(await store.set("last", "1")).toBe(revision);
   expect(await log.describe()).toMatchObject({ earliest: revision, tail: revision });
@@ -94,19 +94,21 @@ test("a new instance and one that lags begin with the snapshot, and know the las
   expect(await fresh.changes(900)).toBeNull();
 });
 
-test("an instance begins also if its snapshot is replaced while it reads that", async () => {
+test("an instance begins also if a newer snapshot passes it while it reads the commands after its own", async () => {
+  await growTo(1_000, "large");
+  const log = new Timberline({ url: cluster.url }).log("large/commands");
   // More than one page.
-  await growTo(1_000, "large", (i) => (i < 900 ? "" : "x".repeat(20_000)));
-  let pages = 0;
+  for (const key of ["a", "b"]) await log.append({ json: { key, value: "x".repeat(600_000) } });
+  const starts: (string | null)[] = [];
   const slow = new Timberline({
     url: cluster.url,
     fetch: async (url, init) => {
-      if (url.includes("snapshots") && ++pages === 2) await growTo(2_000, "large");
+      if (starts.push(new URL(url).searchParams.get("from")) === 2) await growTo(2_000, "large");
       return fetch(url, init);
     },
   });
   expect((await new Store(slow, "large").list()).revision).toBe(2_000);
-  expect(pages).toBeGreaterThan(2);
+  expect(starts).toEqual(["snapshot", "1001", "snapshot"]);
 });
 
 test("the Worker serves the store over HTTP", async () => {

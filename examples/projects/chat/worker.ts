@@ -4,6 +4,8 @@ import { basicAuth } from "hono/basic-auth";
 import { auth } from "hono/utils/basic-auth";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { client, timberline } from "timberline";
+import type { Log } from "timberline/client";
+import { emptyRoom, type Message, type Room, roomAfter } from "./room.ts";
 
 export { TimberlineDeliverer, TimberlineNode } from "timberline";
 
@@ -15,7 +17,7 @@ interface Env {
   readonly AGENT_PASSWORD?: string;
 }
 
-const room = client.log("room");
+const room = client.log("room") as Log<Message>;
 const app = new Hono<{ Bindings: Env }>();
 
 /** People choose a name, and share a password. Replace it by the login of your site. */
@@ -30,9 +32,24 @@ const nameOf = (request: Request): string => auth(request)?.username ?? "";
 // The page can only read the log. So it is the Worker that says who wrote a message.
 app.put("/messages/:id", async (c) => {
   const message = { name: nameOf(c.req.raw), text: await c.req.text() };
-  await room.append({ json: message }, { id: `message-${c.req.param("id")}` });
+  const { end } = await room.append({ json: message }, { id: `message-${c.req.param("id")}` });
+  if (end >= nextSnapshot) c.executionCtx.waitUntil(saveRoom(end));
   return c.body(null, 204);
 });
+
+/** The number of messages at which this instance saves the next snapshot. */
+let nextSnapshot = 100;
+
+/** Saves the room, so that a page need not read all messages. They stay in the log: the agent may not have read them yet. */
+async function saveRoom(end: number): Promise<void> {
+  nextSnapshot = end + 100;
+  let [state, before] = [emptyRoom, 0];
+  for await (const item of room.read<Room>({ from: "snapshot" })) {
+    state = roomAfter(state, item);
+    before = item.isSnapshot ? item.before : item.seq + 1;
+  }
+  await room.saveSnapshot(before, { json: state });
+}
 
 app.route(
   "/log",

@@ -1,49 +1,23 @@
-/**
- * Snapshots, so that a new instance need not apply every command since the beginning. They follow each other in a log of
- * their own, which begins with the last complete one.
- */
-import type { Log } from "timberline/client";
+/** A state as the value of a snapshot. It is compressed, because a snapshot has at most 1 MiB. */
+import type { Snapshot } from "timberline/client";
 import { type Change, State } from "./state.ts";
 
-/** The first record of a snapshot. So many changes follow it. */
-interface Header {
-  readonly revision: number;
+interface Saved {
   readonly since: number;
-  readonly count: number;
+  readonly changes: readonly Change[];
 }
 
-/** Stores the present state, and returns its revision. Throws if another instance begins to do the same. */
-export async function saveSnapshot(log: Log, present: () => Promise<State>): Promise<number> {
-  // From here on no other instance can append to the log. So the parts of two snapshots don't mix, and a later one is newer.
-  const fencingToken = crypto.randomUUID();
-  await log.fence(fencingToken);
-  const state = await present();
-  const changes = state.summary();
-  const header: Header = { revision: state.revision, since: state.since, count: changes.length };
-  const producer = log.producer({ fencingToken });
-  const first = producer.append({ json: header });
-  for (const change of changes) {
-    producer.append({ json: change });
-    await producer.ready();
-  }
-  await producer.close();
-  await log.trim((await first).seq);
-  return header.revision;
+/** The bytes of the state as it is at the call. It may change while they are compressed. */
+export function packState(state: State): Promise<Uint8Array> {
+  const saved: Saved = { since: state.since, changes: state.summary() };
+  const json = new Blob([JSON.stringify(saved)]).stream();
+  return new Response(json.pipeThrough(new CompressionStream("gzip"))).bytes();
 }
 
-export async function loadSnapshot(log: Log): Promise<State> {
-  let state = new State();
-  let left = 0;
-  for await (const { json } of log.read()) {
-    if (left === 0) {
-      const { revision, since, count } = json as Header;
-      state = new State(revision, since);
-      left = count;
-    } else {
-      state.add(json as Change);
-      left -= 1;
-    }
-    if (left === 0) break;
-  }
+export async function unpackState({ before, bytes = new Uint8Array() }: Snapshot): Promise<State> {
+  const json = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"));
+  const { since, changes } = (await new Response(json).json()) as Saved;
+  const state = new State(before, since);
+  for (const change of changes) state.add(change);
   return state;
 }

@@ -1,8 +1,8 @@
 import { isProblem, type Log, type PageOptions, type Timberline } from "timberline/client";
-import { loadSnapshot, saveSnapshot } from "./snapshots.ts";
+import { packState, unpackState } from "./snapshots.ts";
 import { type Change, type Command, State } from "./state.ts";
 
-/** There is a snapshot after so many commands. */
+/** There is a snapshot after this many commands. */
 const snapshotEvery = 1_000;
 
 /** Of a call that waits for changes, ms. */
@@ -20,12 +20,12 @@ export interface News {
  */
 export class Store {
   readonly #commands: Log;
-  readonly #snapshots: Log;
   #state = new State();
+  /** Whether this instance has read the log. It begins with the snapshot. */
+  #hasBegun = false;
 
   constructor(client: Timberline, name = "store") {
     this.#commands = client.log(`${name}/commands`);
-    this.#snapshots = client.log(`${name}/snapshots`);
   }
 
   /** A key with its value and revision; undefined: there is no such key. */
@@ -44,8 +44,8 @@ export class Store {
    * nothing has changed. 0 stands for a key that does not exist.
    */
   async set(key: string, value: string | undefined, ifRevision?: number): Promise<number | null> {
-    // The first use of a new store makes its logs.
-    if (this.#state.revision === 0) await this.#present();
+    // The first use of a new store makes its log.
+    if (!this.#hasBegun) await this.#present();
     const command: Command = { key, value, ifRevision };
     const { end: revision } = await this.#commands.append({ json: command });
     // Only the instance that has appended this command makes the snapshot.
@@ -80,40 +80,33 @@ export class Store {
    * so the state includes every write that was answered. With `waitMs` it waits for the next command.
    */
   async #present(options: Pick<PageOptions, "waitMs" | "signal"> = {}): Promise<State> {
-    for (;;) {
+    for (let isBehind = !this.#hasBegun; ; ) {
       try {
-        const { records, complete } = await this.#commands.page({ from: this.#state.revision, ...options });
-        // Another call may have applied some of them meanwhile.
+        const from = isBehind ? "snapshot" : this.#state.revision;
+        const { snapshot, records, complete } = await this.#commands.page({ from, ...options });
+        const loaded = snapshot && (await unpackState(snapshot));
+        // Another call may have come further meanwhile.
+        if (loaded && loaded.revision > this.#state.revision) this.#state = loaded;
         for (const { seq, json } of records)
           if (seq === this.#state.revision) this.#state.apply(json as Command);
+        this.#hasBegun = true;
+        // A complete page reaches the end of the log: this instance has caught up.
         if (complete) return this.#state;
+        isBehind = false;
       } catch (error) {
-        if (isProblem(error, "log-not-found")) await this.#create();
-        else if (isProblem(error, "trimmed")) await this.#load();
+        if (isProblem(error, "log-not-found")) await this.#commands.create();
+        else if (isProblem(error, "trimmed") && !isBehind) isBehind = true;
         else throw error;
       }
     }
   }
 
-  async #create(): Promise<void> {
-    await this.#snapshots.create();
-    await this.#commands.create();
-  }
-
-  async #load(): Promise<void> {
-    try {
-      const loaded = await loadSnapshot(this.#snapshots);
-      if (loaded.revision > this.#state.revision) this.#state = loaded;
-    } catch (error) {
-      // A newer snapshot has replaced it meanwhile, so the caller comes back for that.
-      if (!isProblem(error, "trimmed")) throw error;
-    }
-  }
-
-  /** If it fails, the next snapshot does as well. */
+  /** Saves a snapshot, and drops the commands before it. If that fails, the commands stay until the next one. */
   async #save(): Promise<void> {
     try {
-      await this.#commands.trim(await saveSnapshot(this.#snapshots, () => this.#present()));
+      const state = await this.#present();
+      const { revision } = state;
+      await this.#commands.saveSnapshot(revision, { bytes: await packState(state) }, { trim: true });
     } catch (error) {
       console.warn("There is no new snapshot:", error);
     }

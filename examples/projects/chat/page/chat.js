@@ -1,5 +1,6 @@
 /** Runs in the page: shows the last messages and each new one, and sends what is typed. */
 import { Timberline } from "timberline/client";
+import { emptyRoom, roomAfter } from "../room.ts";
 
 const form = document.querySelector("form");
 
@@ -27,9 +28,25 @@ form.addEventListener("submit", (event) => {
 });
 send();
 
-const room = new Timberline({ url: new URL("log", location.href) }).log("room");
-for await (const { json } of room.tail({ from: { last: 100 } })) {
-  const message = document.createElement("li");
-  message.textContent = `${json.name}: ${json.text}`;
-  document.querySelector("ol").append(message);
+let room = emptyRoom;
+let hasCaughtUp = false;
+
+function show() {
+  const items = room.messages.map(({ name, text }) =>
+    Object.assign(document.createElement("li"), { textContent: `${name}: ${text}` }),
+  );
+  document.querySelector("ol").replaceChildren(...items);
+  document.querySelector("p").textContent = `Who has written: ${room.people.join(", ") || "nobody yet"}`;
+}
+
+// The page shows nothing old: it draws the room once it is up to date, and then after each message.
+function onCaughtUp() {
+  hasCaughtUp = true;
+  show();
+}
+
+const log = new Timberline({ url: new URL("log", location.href) }).log("room");
+for await (const item of log.tail({ from: "snapshot", onCaughtUp })) {
+  room = roomAfter(room, item);
+  if (hasCaughtUp) show();
 }
