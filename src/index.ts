@@ -7,4 +7,10 @@ export { client } from "./own-client.ts";
 export type { Region } from "./routing/regions.ts";
 export type { FollowedLog } from "./service.ts";
 export { type TimberlineOptions, timberline } from "./timberline.ts";
-export { default, TimberlineDeliverer, TimberlineNode, TimberlineService } from "./worker.ts";
+export {
+  default,
+  TimberlineCache,
+  TimberlineDeliverer,
+  TimberlineNode,
+  TimberlineService,
+} from "./worker.ts";

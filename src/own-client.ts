@@ -1,4 +1,4 @@
-import { env as ownEnv } from "cloudflare:workers";
+import { exports, env as ownEnv, waitUntil } from "cloudflare:workers";
 import { Timberline } from "./client/timberline.ts";
 import { everything } from "./http/auth/auth.ts";
 import type { Env } from "./http/env.ts";
@@ -15,5 +15,6 @@ export const client: Timberline = new Timberline({
 
 /** Answers a request, and gives it all permissions. */
 export async function serveOwn(request: Request, env: Env): Promise<Response> {
-  return wholeApp.fetch(request, { ...env, mount: { prefix: "", authorize: async () => everything } });
+  const mount = { prefix: "", authorize: async () => everything };
+  return wholeApp.fetch(request, { ...env, mount }, { exports, waitUntil } as ExecutionContext);
 }

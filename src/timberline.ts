@@ -3,7 +3,7 @@ import { routePath } from "hono/route";
 import type { Result } from "hono/router";
 import type { RouterRoute } from "hono/types";
 import { createApp } from "./api/app.ts";
-import type { AppEnv, Env, Permissions } from "./http/env.ts";
+import { type AppEnv, type Env, executionOf, type Permissions } from "./http/env.ts";
 import type { LazyApp } from "./http/lazy-app.ts";
 import { setMainRegions } from "./routing/cluster.ts";
 import { isolate } from "./routing/isolate.ts";
@@ -32,8 +32,10 @@ export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }
 
-/** The API of this isolate. It remembers which nodes lead. */
-export const wholeApp = createWholeApp(createApi(isolate));
+/** The state of this isolate. It remembers which nodes lead. */
+export const api = createApi(isolate);
+
+export const wholeApp = createWholeApp(api);
 
 /**
  * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker starts.
@@ -60,13 +62,14 @@ export function mounted<Bindings extends object>(
     const { path, raw } = c.req;
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;
     const prefix = path.split("/", depth + 1).join("/");
-    if (prefix.length > prefixLengthMax) return c.text("The path before that of the API is too long.", 414);
+    if (prefix.length > prefixLengthMax)
+      return c.text("The path before that of the API is too long.", 414, { "Cache-Control": "no-store" });
     const mount = {
       prefix,
       path: path.slice(prefix.length) || "/",
       ...(authorize && { authorize: async (request: Request) => authorize(request, c.env) }),
     };
-    return inner.fetch(raw, { ...(c.env as Env), ...vars, mount });
+    return inner.fetch(raw, { ...(c.env as Env), ...vars, mount }, executionOf(c));
   });
 }
 

@@ -95,7 +95,7 @@ export function createApp(api: Api): LazyApp {
     // The Durable Streams API has CORS rules of its own.
     return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
   };
-  app.use(logRequests, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
+  app.use(logRequests, uncached, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
   for (const addTo of modules) addTo(app, api);
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
   app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));
@@ -105,6 +105,14 @@ export function createApp(api: Api): LazyApp {
   );
   return app;
 }
+
+/** Keeps an answer out of caches, unless it has a rule of its own. Cloudflare would keep an answer without a rule for two hours. */
+const uncached: MiddlewareHandler = async (c, next) => {
+  await next();
+  const { status, headers } = c.res;
+  // The answer that opens a WebSocket must not be changed.
+  if (status !== 101 && !headers.has("Cache-Control")) headers.set("Cache-Control", "no-store");
+};
 
 /** The path that decides the route: without the part that leads to this app. */
 function pathBelowMount(request: Request, options?: { readonly env?: object }): string {

@@ -152,10 +152,16 @@ class Replay {
       ? { closed: false, closedBy: null, writerSeq: null }
       : state;
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
-    const { fencingToken, archive } = state;
+    const { fencingToken, archive, isPublic } = state;
     const rest = { closed, closedBy, writerSeq, fencingToken, retention, archive, ttlSeconds, expiresAt };
     const producer = isCut ? null : log.closedBy;
-    const last = { tail, state: { earliest, ...rest }, timestamp, producer, deleted };
+    const last = {
+      tail,
+      state: { earliest, ...rest, ...(isPublic && { isPublic }) },
+      timestamp,
+      producer,
+      deleted,
+    };
     yield this.#step(target, { kind: "finish", ...last });
   }
 

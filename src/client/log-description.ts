@@ -24,6 +24,8 @@ export interface LogDescription {
   readonly ttlS: number | null;
   /** When the log is deleted, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
+  /** Whether its records can be read without a token. */
+  readonly public: boolean;
   /** The log that it was forked from. The records before `until` are the source's. */
   readonly fork: { readonly source: string; readonly until: number } | null;
   /** When the log was created, ms since the epoch. */
@@ -46,6 +48,8 @@ export interface LogSettings {
   readonly retention?: Partial<Retention>;
   /** Which records move to the archive. This also changes a log that exists. */
   readonly archive?: Partial<ArchiveRule>;
+  /** Whether its records can be read without a token. This also changes a log that exists. It needs the variable `PUBLIC_LOGS`. */
+  readonly public?: boolean;
   /** The media type of all records. A log of `application/json` accepts only JSON values. */
   readonly contentType?: string;
   /** The log is deleted when it was neither read nor written for this long, s. */

@@ -88,7 +88,11 @@ export class Log<In = unknown, Out = In> {
    * @example const { records, next } = await log.page({ from: { last: 10 } });
    */
   async page<State = unknown>(options: PageOptions = {}): Promise<Page<Out, State>> {
-    const { snapshot, ...page } = await wirePage(this.#connection, this.#path("records"), options);
+    const {
+      snapshot,
+      isCrowded: _,
+      ...page
+    } = await wirePage(this.#connection, this.#path("records"), options);
     const records = await decode(this.#schema, page.records);
     return { ...page, records, ...(snapshot && { snapshot: decodeSnapshot<State>(snapshot) }) };
   }
@@ -166,7 +170,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Creates the log. An existing log keeps its records and settings, but takes `retention` and `archive` if they are given.
+   * Creates the log. An existing log keeps its records and settings, but takes `retention`, `archive` and `public` if they are given.
    * @param settings by default, a new log keeps all records
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
@@ -179,7 +183,7 @@ export class Log<In = unknown, Out = In> {
         records: retention.records,
       },
       archive: archive && { after_bytes: archive.afterBytes, after_age_ms: archive.afterAgeMs },
-      ...{ content_type: contentType, ttl_s: ttlS, expires_at: expiresAt },
+      ...{ content_type: contentType, ttl_s: ttlS, expires_at: expiresAt, public: settings.public },
     };
     return this.#connection.ask("PUT", this.#path(), { json, signal, isRepeatable: true });
   }

@@ -30,10 +30,11 @@ export interface ReadOptions<From = Position> {
   /**
    * `linearizable` sees every append that was acknowledged before. `local` sees what the nearest node has, which saves a round
    * trip between regions but may miss the newest appends. `local` always sees what this client has appended or read, except for
-   * records that the client got through a tail.
+   * records that the client got through a tail. `cached` sees what was true at most two seconds ago, and reaches no node if other
+   * readers ask the same. A client that reads a public log without a token always reads `cached`.
    * @default "linearizable"
    */
-  readonly consistency?: "linearizable" | "local";
+  readonly consistency?: "linearizable" | "local" | "cached" | undefined;
   /** Ends the reading, which then throws the signal's reason. @default none */
   readonly signal?: AbortSignal | undefined;
 }
@@ -71,6 +72,8 @@ export interface Page<Json = unknown, State = unknown> {
 export interface WirePage extends Omit<Page, "records" | "snapshot"> {
   readonly snapshot?: WireSnapshot | null;
   readonly records: readonly WireRecord[];
+  /** The server asks the log's followers for long polls through its cache. */
+  readonly isCrowded?: true;
 }
 
 /** The parameters of a read's consistency. */
@@ -78,14 +81,24 @@ export function consistencyQuery(connection: Connection, consistency: ReadOption
   return consistency === "local" ? { consistency, min_index: connection.index } : {};
 }
 
+/** As `consistencyQuery`, for records. A chosen `linearizable` is sent too, because it is not the default of a public log. */
+export const recordsQuery = (connection: Connection, consistency: ReadOptions["consistency"]): Query => ({
+  consistency,
+  ...consistencyQuery(connection, consistency),
+});
+
 /** One page, with its records as they came. */
 export function wirePage(connection: Connection, path: string, options: PageOptions): Promise<WirePage> {
-  return connection.request(callOf(connection, path, "application/json", options), ({ text }) => {
+  const call = callOf(connection, path, "application/json", options);
+  return connection.request(call, ({ text, headers }) => {
     const page = JSON.parse(text) as WirePage;
     if (!Array.isArray(page.records)) throw new TypeError("It is not a page.");
-    return page;
+    return { ...page, ...hintIn(headers) };
   });
 }
+
+const hintIn = (headers: Headers): Pick<WirePage, "isCrowded"> =>
+  headers.has("Timberline-Crowded") ? { isCrowded: true } : {};
 
 /**
  * A page of a loop that began at `start`. If a loop from the snapshot finds its next records trimmed, it gets the newer
@@ -111,7 +124,7 @@ export async function pageOfLoop(
 }
 
 /** A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was appended. A snapshot is the first line. */
-export interface LinesPage extends Omit<Page, "records" | "complete" | "snapshot"> {
+export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snapshot"> {
   readonly records: readonly string[];
 }
 
@@ -126,6 +139,7 @@ export function linesPage(connection: Connection, path: string, options: PageOpt
       next: Number(next),
       tail: Number(tail),
       closed: headers.get("Timberline-Closed") === "true",
+      ...hintIn(headers),
     };
   });
 }
@@ -145,7 +159,7 @@ function callOf(connection: Connection, path: string, accept: string, options: P
   const query = { from: place, until, limit, max_bytes: maxBytes, wait: waitMs };
   return {
     path,
-    query: { ...query, ...consistencyQuery(connection, consistency) },
+    query: { ...query, ...recordsQuery(connection, consistency) },
     headers: { Accept: accept },
     signal,
     waitMs: waitMs ?? 0,

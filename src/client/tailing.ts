@@ -5,11 +5,11 @@ import { isRefusal, TimberlineError } from "./errors.ts";
 import { piecesOf } from "./failure.ts";
 import { backoffMs, pause, whenAborted } from "./pause.ts";
 import {
-  consistencyQuery,
   type PageOptions,
   type Position,
   pageOfLoop,
   type ReadOptions,
+  recordsQuery,
   type Start,
   type WirePage,
 } from "./reading.ts";
@@ -26,7 +26,7 @@ export interface TailOptions<From = Position> extends Pick<ReadOptions, "consist
   readonly onCaughtUp?: () => void;
   /**
    * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other kinds.
-   * @default the first that works of "websocket", "events" and "poll"
+   * @default the first that works of "websocket", "events" and "poll"; "poll" if the log is crowded, or is read `cached`
    */
   readonly via?: Way;
 }
@@ -71,6 +71,8 @@ export class Tail {
   #failures = 0;
   /** The log's tail when this tail began. Infinite once the reader has caught up with it. */
   #catchUpTo = 0;
+  /** When the server last said that the log is crowded. For `retryMs` after that, the tail polls through the cache. */
+  #crowdedAt = Number.NEGATIVE_INFINITY;
 
   /** Throws a `TypeError` if this runtime does not have the way that the options force. */
   constructor(connection: Connection, path: string, options: TailOptions<Start>, signal: AbortSignal) {
@@ -92,17 +94,26 @@ export class Tail {
       this.#taken();
       if (page.closed) return;
       if (performance.now() - this.#wayFailedAt > retryMs) this.#waysFailed = 0;
-      const way = this.#options.via ?? this.#ways[this.#waysFailed] ?? "poll";
+      if (page.isCrowded) this.#crowdedAt = performance.now();
+      const best = this.#consistency === "cached" ? "poll" : this.#ways[this.#waysFailed];
+      const way = this.#options.via ?? best ?? "poll";
       if (way === "poll") page = await this.#poll();
       else if ((yield* this.#follow(way)) === "closed") return;
       else page = await this.#nextPage();
     }
   }
 
+  /** A tail delivers the same records with any consistency. So the server's hint counts, unless the caller has chosen. */
+  get #consistency(): ReadOptions["consistency"] {
+    const { consistency, via } = this.#options;
+    const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < retryMs;
+    return consistency ?? (isCrowded ? "cached" : undefined);
+  }
+
   /** Follows the log over one connection. */
   async *#follow(way: "websocket" | "events"): Pages<"closed" | "lost"> {
     const beganAt = performance.now();
-    const query = { from: this.#next, ...consistencyQuery(this.#connection, this.#options.consistency) };
+    const query = { from: this.#next, ...recordsQuery(this.#connection, this.#consistency) };
     let isOpen = false;
     for await (const news of followers[way](this.#connection, this.#path, query, this.#signal)) {
       if (news === "closed") return news;
@@ -155,7 +166,8 @@ export class Tail {
   }
 
   async #page(options: PageOptions): Promise<WirePage> {
-    const { from, consistency = "linearizable" } = this.#options;
+    const { from } = this.#options;
+    const consistency = this.#consistency;
     const all = { ...options, maxBytes: pageBytes, signal: this.#signal };
     try {
       return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });

@@ -1,6 +1,7 @@
 import type { Context } from "hono";
 import type { Limits } from "../log/documents.ts";
 import { type AdmittingVars, asksForToken } from "./auth/asks-for-token.ts";
+import type { Problem } from "./problem.ts";
 
 /** The bindings of the Worker; see wrangler.toml, which also has the defaults of the variables. */
 export interface Env extends AdmittingVars {
@@ -24,6 +25,8 @@ export interface Env extends AdmittingVars {
   readonly CORS_ORIGINS?: string;
   /** "on": `/mcp` serves the Model Context Protocol. */
   readonly MCP?: string;
+  /** "on": a log may be public. */
+  readonly PUBLIC_LOGS?: string;
   /** How long a deleted cluster can be taken back, ms. */
   readonly ERASE_AFTER_MS?: string;
   /** Where scheduled backups go. */
@@ -45,6 +48,15 @@ export function isLocal(env: Pick<Env, "LOCAL">): boolean {
 /** Whether every request is allowed: on a local cluster without tokens or a login of its own. */
 export function isOpen(env: Env): boolean {
   return isLocal(env) && !asksForToken(env) && env.mount?.authorize === undefined;
+}
+
+/** The runtime's context of a request. Hono throws if the app's caller gave it none. */
+export function executionOf(c: Context): ExecutionContext | undefined {
+  try {
+    return c.executionCtx as ExecutionContext;
+  } catch {
+    return undefined;
+  }
 }
 
 /** The path that leads to this app: `""`, or `/log` if it is part of another one. */
@@ -70,6 +82,8 @@ export interface AppEnv {
     tenant?: string;
     /** The limits in that token. */
     limits?: Limits | undefined;
+    /** Only for a stranger: the answer, unless the log is public. See `authorizeReader`. */
+    refusal?: Problem;
     /** Holds the request until its tenant's share allows it. */
     admit?: (c: Context<AppEnv>, caller: Caller) => Promise<void>;
     /** When `admit` began to hold the request, ms since the epoch. */

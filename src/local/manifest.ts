@@ -47,6 +47,7 @@ export const variableNames: readonly string[] = [
   "LOG_REQUESTS",
   "CORS_ORIGINS",
   "MCP",
+  "PUBLIC_LOGS",
   "JWKS_URL",
   "JWT_ISSUER",
   "JWT_AUDIENCE",

@@ -25,10 +25,13 @@ export async function modulesOf(
   const own = { "worker.js": esm(script) };
   if (conditions === false) return { mainModule: "worker.js", modules: own };
   const main = [
-    'import { strictObject, strictWorker } from "./strict.js";',
+    'import { strictCache, strictObject, strictWorker } from "./strict.js";',
     'import * as program from "./worker.js";',
     'export * from "./worker.js";',
     ...classes.map((name) => `export const ${name} = strictObject(program.${name});`),
+    ...(/^export \{[^}]*\bTimberlineCache\b/m.test(script)
+      ? ["export const TimberlineCache = strictCache(program.TimberlineCache);"]
+      : []),
     `export default strictWorker(program.default, ${JSON.stringify(conditions)});`,
   ];
   const around = { "main.js": esm(main.join("\n")), "strict.js": esm(await ownScript("strict/strict")) };

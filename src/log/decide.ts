@@ -23,14 +23,12 @@ import type { Refusal } from "./outcome.ts";
 import { everywhere, type Home, holds, movedTo, slotOfLife, slotToStore } from "./slot.ts";
 import { isExpired, isIncomplete, isOver, plainState } from "./state.ts";
 import {
-  type ArchiveRule,
   type Command,
   type CreateCommand,
   type CreateEntry,
   type ForkRequest,
   type LogState,
   type RestoreCommand,
-  type Retention,
   type Seq,
   type Settings,
   toSeq,
@@ -163,8 +161,11 @@ function decideExisting(command: CreateCommand, life: Life, view: LogView, now: 
   return propose(entry, () => ({ ...there, timestamp: entry.timestamp, state: entry.state }));
 }
 
-/** Whether two bounds of the same kind are the same. */
-function isSame(a: Retention | ArchiveRule, b: Retention | ArchiveRule): boolean {
+type Changeable = Settings[CreateCommand["sets"][number]];
+
+/** Whether two values of the same setting are the same. */
+function isSame(a: Changeable = false, b: Changeable = false): boolean {
+  if (typeof a === "boolean") return a === b;
   const others = new Map<string, number | null>(Object.entries(b));
   return Object.entries(a).every(([name, bound]) => bound === others.get(name));
 }

@@ -78,7 +78,7 @@ function timesAfter(change: Partial<LogState>, { life, now }: Subject): ChangeTi
   return {
     ...life.state.changedAt,
     ...(change.fencingToken !== undefined && { fencingToken: now }),
-    ...((change.retention ?? change.archive) !== undefined && { settings: now }),
+    ...((change.retention ?? change.archive ?? change.isPublic) !== undefined && { settings: now }),
   };
 }
 

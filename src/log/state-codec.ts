@@ -26,7 +26,7 @@ const forkCodec = tuple<Fork>({
 });
 
 /** Most logs never change their state, and three timestamps would almost double its size. Null: all three are `createdAt`. */
-type StoredState = Omit<LogState, "changedAt" | "slot"> & { changedAt: ChangeTimes | null };
+type StoredState = Omit<LogState, "changedAt" | "slot" | "isPublic"> & { changedAt: ChangeTimes | null };
 
 const stateCodec = tuple<StoredState>({
   start: toPosition,
@@ -49,13 +49,14 @@ const stateCodec = tuple<StoredState>({
   changedAt: nullable(tuple({ life: toNatural, fencingToken: toNatural, settings: toNatural })),
 });
 
-/** The place of a state's slot. Few states have one, so it follows the other fields only if it is there. */
+/** The place of a state's slot, which `isPublic` follows. Few states have these two, so they are stored only if they are needed. */
 const slotAt = 18;
 
 /** A log's state, as stored in its rows. */
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
+  if (state.isPublic) return pack([...fields, state.slot ?? null, true]);
   return pack(state.slot === undefined ? fields : [...fields, state.slot]);
 }
 
@@ -63,7 +64,9 @@ export function encodeLogState(state: LogState): Uint8Array {
 export function decodeLogState(bytes: Uint8Array): LogState {
   const fields = unpack(bytes);
   const state = stateCodec.read(fields);
-  if (fields[slotAt] !== undefined) Object.assign(state, { slot: toNatural(fields[slotAt]) });
+  const slot = fields[slotAt] ?? null;
+  if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
+  if (fields[slotAt + 1] !== undefined) Object.assign(state, { isPublic: toBoolean(fields[slotAt + 1]) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, { changedAt: changedAt ?? { life: at, fencingToken: at, settings: at } });
 }

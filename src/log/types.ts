@@ -18,7 +18,7 @@ export interface ProducerTuple {
   readonly seq: number;
 }
 
-/** The settings of a log. Only `retention` and `archive` can change after its creation. */
+/** The settings of a log. Only `retention`, `archive` and `isPublic` can change after its creation. */
 export interface Settings {
   /** The media type of all records, in lower case; null: none. */
   readonly contentType: string | null;
@@ -28,6 +28,8 @@ export interface Settings {
   readonly ttlSeconds: number | null;
   /** When the log is deleted in any case, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
+  /** Whether its records can be read without a token. Absent: they can't. A fork does not inherit this. */
+  readonly isPublic?: boolean;
 }
 
 /** How much is kept at least. Older records are trimmed. Null: no such bound. */
@@ -81,7 +83,7 @@ export interface ChangeTimes {
   /** When this life of the log began or ended. */
   readonly life: number;
   readonly fencingToken: number;
-  /** `retention` and `archive`. */
+  /** `retention`, `archive` and `isPublic`. */
   readonly settings: number;
 }
 
@@ -143,7 +145,7 @@ export interface CreateCommand {
    * command is refused unless the log has the requested settings.
    */
   readonly existing: "keep" | "set" | "match";
-  readonly sets: readonly ("retention" | "archive")[];
+  readonly sets: readonly ("retention" | "archive" | "isPublic")[];
 }
 
 /** Where a fork branches off from its source. */

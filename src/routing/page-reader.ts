@@ -15,7 +15,12 @@ interface ReadOptions extends Consistency {
   readonly max_bytes: number;
   /** The end of the range, exclusive. Absent: the tail. */
   readonly until?: number | undefined;
+  /** See `PageQuery`. */
+  readonly onlyPublic?: boolean;
 }
+
+/** Reads pages of one log: from the nodes, or through the cache. */
+export type Pages = Pick<PageReader, "page" | "follow" | "close">;
 
 /** A page, and the committed index as of which it is true. */
 export interface FoundPage {
@@ -31,7 +36,7 @@ export interface Bell {
 }
 
 /** Opens a bell in the visit's group. Null: there is none now. */
-type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
+export type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
 
 /**
  * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no bell.
@@ -159,10 +164,11 @@ export class PageReader {
     waitMs: number,
     consistency: Consistency["consistency"],
   ): Promise<FoundPage> {
-    const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null } = this.#options;
+    const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null, onlyPublic } = this.#options;
     const { world, groups } = this.#at.api;
     const minIndex = toIndex(this.#seenIndex);
-    const asked = { kind: "page", name: this.#log, from, until, recordsMax, bytesMax } as const;
+    const range = { from, until, recordsMax, bytesMax };
+    const asked = { kind: "page", name: this.#log, ...range, ...(onlyPublic && { onlyPublic }) } as const;
     const answer = await groups.query(this.atSameNode(call), this.#at.cluster, this.#log, () => {
       const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
@@ -171,13 +177,15 @@ export class PageReader {
     this.#group = answer.group;
     this.#node = answer.node;
     const [page, index] = [found(answer, this.#log), answer.index];
+    // A node of an older version ignores `onlyPublic`.
+    if (onlyPublic && !page.state.isPublic) throw refusalProblem({ reason: "log-not-found" }, this.#log);
     this.#end = page.next === page.tail ? { page: { ...page, from: page.next, batches: [] }, index } : null;
     return { page, index };
   }
 }
 
 /** Whether a page is empty, but more records can come. */
-function mayGrow(page: Page, until: number = Number.POSITIVE_INFINITY): boolean {
+export function mayGrow(page: Page, until: number = Number.POSITIVE_INFINITY): boolean {
   return page.from === page.tail && page.from < until && !isEnd(page);
 }
 

@@ -45,7 +45,11 @@ export interface TailFormat {
   /** Says that the tail has sent what the log had when the tail began. Absent: the client sees that from `log_tail`. */
   readonly caughtUp?: (next: number) => Uint8Array;
   /** The last message of a tail. Null: it ends without one. */
-  end(tail: number, why: TailEnd, position: TailPosition): string | Uint8Array | null;
+  end(
+    tail: number,
+    why: TailEnd,
+    at: Pick<TailPosition, "next" | "awaitsSnapshot">,
+  ): string | Uint8Array | null;
 }
 
 /** Messages of a session; the credit counts the bytes of the records as they are sent. */

@@ -13,6 +13,7 @@ import type { LogRecord } from "../log/records.ts";
 import { createCommand, plainSettings } from "../log/state.ts";
 import type { CreateCommand, LogState } from "../log/types.ts";
 import { route } from "../routing/api-route.ts";
+import { purge } from "../routing/page-cache.ts";
 import { ask, carryOut, newest, type Visit } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, parseOffset } from "./headers.ts";
@@ -102,6 +103,7 @@ export const deleteStream = route({
   responses: { 204: { description: "The stream is deleted." } },
   async handle({ c, params, visit }) {
     await carryOut(await visit(), { kind: "delete", name: params.path });
+    purge(c, params.path);
     return c.body(null, 204);
   },
 });

@@ -3,7 +3,7 @@ import type { AppEnv } from "../http/env.ts";
 import { paidBody, paidPages } from "../http/payer.ts";
 import { nullIfProblem } from "../http/problem.ts";
 import type { LogId } from "../log/types.ts";
-import type { PageReader } from "../routing/page-reader.ts";
+import type { Pages } from "../routing/page-reader.ts";
 import { lastsWithin } from "../routing/visit.ts";
 import type { World } from "../routing/world.ts";
 import { isEmpty, isEnd } from "../transport/answers.ts";
@@ -23,28 +23,28 @@ export interface Live {
   readonly start: Start;
   /** The cursor of the last answer. */
   readonly cursor: number | null;
-  readonly reader: PageReader;
+  readonly reader: Pages;
   readonly world: World;
   /** When the request's token expires, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
 }
 
-/** `live=long-poll` (§5.7): the current messages, or the next ones. */
-export async function longPoll(c: Context<AppEnv>, request: Live): Promise<Response> {
+/** `live=long-poll` (§5.7): the current messages, or the next ones within `waitMs`. */
+export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number): Promise<Response> {
   const { start, world, cursor } = request;
-  const page = await nextRecords(request).finally(() => request.reader.close());
+  const page = await nextRecords(request, waitMs).finally(() => request.reader.close());
   const { "Content-Type": contentType, ...headers } = pageHeaders(page);
   headers["Stream-Cursor"] = String(nextCursor(cursor, world.now(), world.random()));
   if (isEmpty(page)) return c.body(null, 204, { ...headers, "Cache-Control": "no-store" });
-  Object.assign(headers, { "Content-Type": contentType }, cacheHeaders(c, page, start, null));
+  Object.assign(headers, { "Content-Type": contentType }, cacheHeaders(page, start));
   // If the read starts within a record, the first page is never empty. So `start.byte` belongs to this page.
   const body = pageBody(page, kindOf(page.state.contentType), start.byte);
   return c.body(paidBody(c.req.raw, body), 200, headers);
 }
 
 /** The first page with records. The page is empty if the stream is closed, the poll times out, or the token expires. */
-async function nextRecords({ first, reader, world, expiresAt }: Live): Promise<Page> {
-  const deadline = deadlineOf(first, world.now(), LONG_POLL_MS, expiresAt);
+async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: number): Promise<Page> {
+  const deadline = deadlineOf(first, world.now(), waitMs, expiresAt);
   let page = first;
   while (isEmpty(page) && !isEnd(page)) {
     const leftMs = deadline - world.now();

@@ -1,6 +1,6 @@
 import type { Context } from "hono";
-import { authorize } from "../http/auth/auth.ts";
 import { credentialOfFollower } from "../http/auth/credential.ts";
+import { authorizeReader } from "../http/auth/strangers.ts";
 import type { AppEnv } from "../http/env.ts";
 import { accessTokenQuery, naturalParameter, parsedText } from "../http/parameters.ts";
 import { paidBody } from "../http/payer.ts";
@@ -9,13 +9,15 @@ import { readHeaders } from "../http/records-out/read-parameters.ts";
 import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { route } from "../routing/api-route.ts";
+import { CachedReader } from "../routing/cached-reader.ts";
+import { cacheOf, isFinal } from "../routing/page-cache.ts";
 import { PageReader } from "../routing/page-reader.ts";
 import { describeLog, newest } from "../routing/visit.ts";
 import { openBell } from "../sessions/open-socket.ts";
 import type { Page } from "../transport/protocol.ts";
 import { headersTold } from "./header-docs.ts";
 import { endHeaders, parseOffset } from "./headers.ts";
-import { CURSOR_MAX, type Live, longPoll, serverSentEvents } from "./live.ts";
+import { CURSOR_MAX, LONG_POLL_MS, longPoll, nextCursor, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
 import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start } from "./reader.ts";
@@ -40,7 +42,9 @@ const readQuery = z.object({
     .enum(["long-poll", "sse"])
     .optional()
     .describe("Follow the stream: wait for new messages, or get them as server-sent events. Needs `offset`."),
-  cursor: naturalParameter(0, CURSOR_MAX).optional().describe("The `Stream-Cursor` of the previous answer."),
+  cursor: naturalParameter(0, CURSOR_MAX)
+    .optional()
+    .describe("The `Stream-Cursor` of the previous answer. With it, the answer may come from the cache."),
 });
 
 const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
@@ -51,8 +55,9 @@ const pages = { ...newest, timeout_ms: REQUEST_TIMEOUT_MS, limit: 100_000, max_b
 /** `GET`: reads current or new messages (§5.6 to §5.8). */
 export const readStream = route({
   summary: "Read a stream, or follow it",
+  description: "A public log needs no token.",
   // Every read takes a token in the query: the protocol's client begins an event stream with a plain read of the same URL.
-  allows: (c) => authorize(c, "read", c.req.param("path") ?? "", credentialOfFollower(c, true)),
+  allows: (c) => authorizeReader(c, c.req.param("path") ?? "", credentialOfFollower(c, true)),
   security: [{ bearer: ["read"] }],
   params: streamParams,
   query: readQuery,
@@ -78,24 +83,55 @@ export const readStream = route({
       description: "With `live=long-poll`: the stream is closed, or no message came in time.",
       headers: headersTold(...place, "Stream-Cursor"),
     },
-    304: { description: "The cached answer is still valid.", headers: headersTold(...place, "ETag") },
+    304: {
+      description: "The cached answer is still valid.",
+      headers: headersTold(...place, "Stream-Cursor", "ETag"),
+    },
   },
   schemas: { StreamControl: controlOutput },
-  async handle({ c, api: { world }, params, query, grant: { expiresAt }, visit }) {
+  async handle({ c, api, params, query, grant: { expiresAt }, visit }) {
     const { offset: given, live, cursor = null } = query;
     if (live !== undefined && given === undefined)
       throw invalidParameter("query", "offset", "is needed with live");
     const start = given ?? beginning;
-    const reader = new PageReader(c, await visit(), params.path, pages, openBell);
+    const { world } = api;
+    const request = { start, cursor, world, expiresAt };
+    const direct = async () => new PageReader(c, await visit(), params.path, pages, openBell);
+    const cached = () => new CachedReader(c, api, params.path, pages, openBell);
+    const isStranger = c.get("refusal") !== undefined;
+    // A reader with a cursor follows the stream, and accepts answers from a cache (§10.1).
+    const isCached = isStranger || (cursor !== null && start.from.at === "seq" && cacheOf(c) !== null);
+    const reader = isCached ? cached() : await direct();
+    if (live === "long-poll") {
+      // The cache joins whole polls, so the first read does the waiting.
+      const waitMs = isCached ? Math.min(LONG_POLL_MS, (expiresAt ?? Infinity) - world.now()) : 0;
+      const first = await firstPage(reader, start, waitMs);
+      return longPoll(c, { ...request, first, reader }, isCached ? 0 : LONG_POLL_MS);
+    }
     const first = await firstPage(reader, start);
-    if (live === undefined) return catchUp(c, first, start);
-    const request: Live = { first, start, cursor, reader, world, expiresAt };
-    return live === "sse" ? serverSentEvents(c, request) : longPoll(c, request);
+    if (live === "sse") {
+      // Events through the cache end after a few pages, so only a crowd gets them.
+      const isCrowd = isStranger || (first.isCrowded && cacheOf(c) !== null);
+      return serverSentEvents(c, {
+        ...request,
+        first,
+        reader: isCrowd ? cached() : isCached ? await direct() : reader,
+      });
+    }
+    // The last page of a read says that there are no more messages. For a reader with a token, that must be true now.
+    const isStale = isCached && !isStranger && !isFinal(start.from, first);
+    const page = isStale ? await firstPage(await direct(), start) : first;
+    return catchUp(c, page, start, nextCursor(null, world.now(), 0));
   },
 });
 
-function catchUp(c: Context<AppEnv>, page: Page, start: Start): Response {
-  const headers = { ...pageHeaders(page), ...cacheHeaders(c, page, start, "no-cache") };
+/** The cursor lets the reader's next request use the cache. */
+function catchUp(c: Context<AppEnv>, page: Page, start: Start, cursor: number): Response {
+  const headers: Record<string, string> = {
+    ...pageHeaders(page),
+    ...cacheHeaders(page, start),
+    "Stream-Cursor": String(cursor),
+  };
   const { ETag: etag } = headers;
   if (etag !== undefined && isNamed(etag, c.req.header("If-None-Match"))) return c.body(null, 304, headers);
   const body = pageBody(page, kindOf(page.state.contentType), start.byte);

@@ -1,10 +1,8 @@
-import type { Context } from "hono";
-import { isOpen } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
 import { entityTags } from "../http/records-out/page-response.ts";
 import { invalidParameter } from "../http/validation.ts";
-import type { PageReader } from "../routing/page-reader.ts";
+import type { Pages } from "../routing/page-reader.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import { endHeaders } from "./headers.ts";
@@ -22,8 +20,8 @@ export interface Start {
  * The first page of a read. An offset is invalid if the stream has not reached it, or if it lies within a record at a byte where
  * no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
  */
-export async function firstPage(reader: PageReader, start: Start): Promise<Page> {
-  const { page } = await reader.page(start.from, 0).catch((error: unknown) => {
+export async function firstPage(reader: Pages, start: Start, waitMs = 0): Promise<Page> {
+  const { page } = await reader.page(start.from, waitMs).catch((error: unknown) => {
     const isBeyond = error instanceof Problem && error.kind === "beyond-tail";
     throw isBeyond ? invalidParameter("query", "offset", "is beyond the stream's end") : error;
   });
@@ -49,25 +47,12 @@ export function pageHeaders(page: Page): Record<string, string> {
 }
 
 /**
- * How long a page may be cached (§10.1), and its tag. Messages at a position never change. But a page at the end of an open
- * stream also says that no more messages exist, so `atTail` can set another rule for that page. A page for the offset `now`
- * differs each time. Shared caches may keep only what everybody may read.
+ * The tag of a page (§10.1). A reader's own cache may keep the page, but must revalidate it, so that it never outlives its messages.
+ * A page for the offset `now` differs each time.
  */
-export function cacheHeaders(
-  c: Context,
-  page: Page,
-  { from, byte }: Start,
-  atTail: string | null,
-): Record<string, string> {
+export function cacheHeaders(page: Page, { from, byte }: Start): Record<string, string> {
   if (from.at === "tail") return { "Cache-Control": "no-store" };
-  const isForAll = isOpen(c.env) && c.req.header("Authorization") === undefined;
-  const isAtTail = page.complete && !isEnd(page);
-  const kept = `${isForAll ? "public" : "private"}, max-age=60, stale-while-revalidate=300`;
-  return {
-    "Cache-Control": (isAtTail ? atTail : null) ?? kept,
-    Vary: "Authorization",
-    ETag: etagOf(page, byte),
-  };
+  return { "Cache-Control": "private, no-cache", Vary: "Authorization", ETag: etagOf(page, byte) };
 }
 
 /**

@@ -41,10 +41,11 @@ const servedOfSubscriptions = [
   `post ${subscription}/release`,
 ];
 
-/** Adds the security headers of §12.7, also to errors. */
+/** Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run as this origin. */
 const secure: MiddlewareHandler = async (c, next) => {
   await next();
   c.header("X-Content-Type-Options", "nosniff");
+  c.header("Content-Security-Policy", "sandbox");
   c.header("Cross-Origin-Resource-Policy", "cross-origin");
 };
 

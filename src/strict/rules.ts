@@ -77,6 +77,8 @@ export const limits = {
   bodyBytes: 100e6,
   rowBytes: 2e6,
   objectBytes: 10e9,
+  purgesPerMinute: 5,
+  purgeBurst: 25,
 } as const;
 
 const tooMany = (what: string): string =>

@@ -2,7 +2,9 @@
  * The strict runtime: it wraps a Worker and its objects in workerd, and enforces what Cloudflare enforces. It is never deployed.
  * See docs/development/strict-runtime.md.
  */
-import { account } from "./account.ts";
+import { WorkerEntrypoint } from "cloudflare:workers";
+import { account, overlay } from "./account.ts";
+import { StandInCache } from "./cache.ts";
 import { Caller, watchGlobals } from "./caller.ts";
 import { type Conditions, controlPath, limits, type Rule } from "./rules.ts";
 
@@ -37,6 +39,43 @@ export function strictWorker<E extends object>(
     },
     scheduled: async (controller, env, ctx) =>
       invoke(env, (strict) => program.scheduled?.(controller, strict, ctx)),
+  };
+}
+
+/** An entrypoint with a cache in front of it. */
+interface Cached {
+  fetch(request: Request): Promise<Response>;
+  purge(tag: string): Promise<void>;
+}
+
+type CachedClass<E> = new (ctx: ExecutionContext, env: E) => Cached;
+
+/**
+ * The same entrypoint under the platform's rules, behind a stand-in for Cloudflare's cache.
+ *
+ * @example
+ * ```ts
+ * export const TimberlineCache = strictCache(worker.TimberlineCache);
+ * ```
+ */
+export function strictCache<E extends object>(Program: CachedClass<E>): CachedClass<E> {
+  const cache = new StandInCache(() => Date.now());
+  return class extends WorkerEntrypoint<E> {
+    override fetch(request: Request): Promise<Response> {
+      // Cloudflare bills a request whether or not the cache has its answer.
+      const answer = invoke(this.env, (env) =>
+        cache.fetch(request, () => new Program(this.ctx, env).fetch(request)),
+      );
+      // Others may wait for this answer, even if its own caller hangs up.
+      this.ctx.waitUntil(answer);
+      // workerd ends a request that waits only for a promise of another request, unless it also has a timer.
+      const timer = setInterval(() => {}, 60_000);
+      return answer.finally(() => clearInterval(timer));
+    }
+
+    purge(tag: string): Promise<void> {
+      return invoke(this.env, (env) => new Program(overlay(this.ctx, { cache }), env).purge(tag));
+    }
   };
 }
 

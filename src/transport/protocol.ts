@@ -161,6 +161,8 @@ export interface PageQuery {
   readonly bytesMax: number;
   /** If there is nothing yet, wait this long, ms; 0 answers at once. */
   readonly waitMs: number;
+  /** A log that is not public counts as not found, and takes no more work than that. */
+  readonly onlyPublic?: true;
 }
 
 /**
@@ -383,6 +385,8 @@ export interface Page {
   readonly state: LogState;
   /** Timestamp of the log's last entry, ms since the epoch. */
   readonly timestamp: number;
+  /** The node has so many followers of this log that new ones should use the cache. */
+  readonly isCrowded?: true;
 }
 
 export interface Description {

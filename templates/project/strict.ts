@@ -1,8 +1,9 @@
 /** `npm start` runs worker.ts through this file, under Cloudflare's limits. The file is never deployed. */
-import { strictObject, strictWorker } from "timberline/strict";
+import { strictCache, strictObject, strictWorker } from "timberline/strict";
 import * as worker from "./worker.ts";
 
 export * from "./worker.ts";
+export const TimberlineCache = strictCache(worker.TimberlineCache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
 export const TimberlineDeliverer = strictObject(worker.TimberlineDeliverer);
 

@@ -35,8 +35,11 @@ export class Harness {
   readonly nodes = new FakeNodes();
   readonly slept: number[] = [];
   now = 0;
+  /** The runtime's context of each request. */
+  execution: ExecutionContext | undefined;
   /** Where the API is reached. */
   #root = "http://timberline.localhost";
+  #prefix = "";
   readonly #vars: Vars;
   #app: Pick<Hono<AppEnv>, "fetch" | "request" | "routes">;
 
@@ -68,6 +71,7 @@ export class Harness {
   /** The same as a part of another app, below `prefix`. */
   within(prefix: string, options: TimberlineOptions<Vars> = {}): Harness {
     const other = this.sibling();
+    other.#prefix = prefix;
     other.#app = new Hono<AppEnv>().route(prefix, mounted(other.#app, options));
     return other;
   }
@@ -79,11 +83,17 @@ export class Harness {
     return other;
   }
 
-  request(method: string, path: string, init: Init = {}): Promise<Response> {
+  /** Throws if the answer has no `Cache-Control`, because Cloudflare's cache would then keep it for hours. */
+  async request(method: string, path: string, init: Init = {}): Promise<Response> {
     const { cf, ...rest } = init;
     const request = new Request(`${this.#root}${path}`, { method, ...rest });
     if (cf !== undefined) Object.defineProperty(request, "cf", { value: cf });
-    return Promise.resolve(this.#app.request(request, undefined, { DELIVERERS: unreachable, ...this.#vars }));
+    const env = { DELIVERERS: unreachable, ...this.#vars };
+    const response = await this.#app.request(request, undefined, env, this.execution);
+    const isOwn = response.status !== 101 && path.startsWith(this.#prefix);
+    if (isOwn && !response.headers.has("Cache-Control"))
+      throw new Error(`the answer to ${method} ${path} has no Cache-Control`);
+    return response;
   }
 
   async send(method: string, path: string, init: Init = {}): Promise<Answered> {

@@ -279,6 +279,17 @@ describe("a backup", () => {
     expect(await run("restore", path("aging"), "--verify", "--keep-all")).not.toContain("too old");
   });
 
+  test("brings a public log back as public, and a private one as private", async () => {
+    for (const name of ["shown", "shown-again"]) await run("clusters", "create", name, "weur");
+    const logOf = (name: string, log: string) => new Timberline({ url: cluster.url, cluster: name }).log(log);
+    for (const log of ["open", "shut"]) await logOf("shown", log).create({ public: true });
+    await logOf("shown", "shut").create({ public: false });
+    await run("backup", path("shown"), "--cluster", "shown");
+    await run("restore", path("shown"), "--cluster", "shown-again");
+    expect(await logOf("shown-again", "open").describe()).toMatchObject({ public: true });
+    expect(await logOf("shown-again", "shut").describe()).toMatchObject({ public: false });
+  });
+
   test("names the logs that were not whole when it was made", async () => {
     await run("clusters", "create", "half");
     const place = { start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };

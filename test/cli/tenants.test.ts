@@ -120,3 +120,50 @@ test("the list has every tenant with limits once, over several pages", async () 
   for await (const { prefix } of admin.cluster().tenants()) if (prefix.startsWith("p/")) listed.push(prefix);
   expect(listed).toEqual(prefixes.slice(1));
 });
+
+test("strangers follow a public log through the cache, and its nodes serve them as one", async () => {
+  expect(await run("logs", "create", "news", "--public")).toContain("everybody can read");
+  const [followers, polls] = [50, new Set<string>()];
+  const stranger = new Timberline({
+    url: cluster.url,
+    fetch: (url, init) => {
+      polls.add(new URL(url).search);
+      return fetch(url, init);
+    },
+  });
+  const news = admin.log("news");
+  await news.append({ data: "first" });
+  const tails = Array.from({ length: followers }, () =>
+    stranger.log("news").tail({ from: 0 })[Symbol.asyncIterator](),
+  );
+  const next = () => Promise.all(tails.map(async (tail) => (await tail.next()).value?.data));
+  expect(new Set(await next())).toEqual(new Set(["first"]));
+  const command = new Program(join(cluster.directory, "stranger"), { TIMBERLINE_URL: cluster.url });
+  const following = command.start("tail", "-f", "news");
+  await following.until("stdout", /first/);
+  const workMs = async (): Promise<number> => {
+    const metrics = await fetch(`${cluster.url}/metrics`, { headers: { Authorization: "Bearer admin" } });
+    const lines = (await metrics.text()).matchAll(/tenant_work_seconds_total.*"\(public\)".* (\S+)$/gm);
+    return Array.from(lines, ([, seconds]) => 1_000 * Number(seconds)).reduce((sum, ms) => sum + ms, 0);
+  };
+  const before = await workMs();
+  await cluster.platform.beginDay();
+  const second = next();
+  await expect
+    .poll(async () => (await cluster.platform.usage()).workerRequests)
+    .toBeGreaterThanOrEqual(2 * followers);
+  await news.append({ data: "second" }, { close: true });
+  expect(new Set(await second)).toEqual(new Set(["second"]));
+  // Each request at a node counts as a millisecond, and each poll would make at least two.
+  const after = await workMs();
+  expect(after).toBeGreaterThan(0);
+  expect(after - before).toBeLessThan(followers);
+  expect([...polls]).toEqual([
+    "?from=0&max_bytes=65536",
+    "?from=1&max_bytes=65536&wait=30000&consistency=cached",
+  ]);
+  expect(await following.ended).toMatchObject({ code: 0, stdout: expect.stringContaining("second") });
+  await news.create({ public: false });
+  const status = async () => (await fetch(`${cluster.url}/v1/logs/news/records?from=0`)).status;
+  await expect.poll(status).toBe(401);
+});

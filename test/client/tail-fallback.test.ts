@@ -32,6 +32,27 @@ function stream(signal: AbortSignal | null, pieces: readonly Uint8Array[], break
   return new Response(body);
 }
 
+it.each([
+  [{}, "cached", 0],
+  [{ consistency: "linearizable" }, "linearizable", 1],
+] as const)(
+  "a tail with %j of a crowded log reads %s, and opens %i sockets",
+  async (options, consistency, sockets) => {
+    const server = new FakeServer();
+    const page = { records: [], next: 0, tail: 0, complete: true, closed: false };
+    server.answers.push(Response.json(page, { headers: { "Timberline-Crowded": "true" } }));
+    const records = tailOf(server, options)[Symbol.asyncIterator]();
+    const first = records.next();
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(server.requests.at(-1)?.url.searchParams.get("consistency")).toBe(consistency);
+    expect(server.sockets).toHaveLength(sockets);
+    // The crowd may be gone after ten minutes without the hint.
+    await vi.advanceTimersByTimeAsync(630_000);
+    expect(server.sockets.length).toBeGreaterThan(0);
+    await Promise.all([records.return?.(), first]);
+  },
+);
+
 describe("a tail by server-sent events", () => {
   const closed = 'id: 4\nevent: closed\ndata: {"next":4}\n\n';
   const whole = new TextEncoder().encode(eventsOf(1, 4) + closed);

@@ -179,7 +179,7 @@ describe("a page", () => {
     await append("kept", "0", "1", "2");
     const page = await read("kept", "from=0&limit=2");
     const tag = { "If-None-Match": page.headers.get("ETag") ?? "" };
-    expect(page.headers.get("Cache-Control")).toBe("private, max-age=31536000, immutable");
+    expect(page.headers.get("Cache-Control")).toBe("private, no-cache");
     expect((await read("kept", "from=0", tag)).headers.get("Cache-Control")).toBe("no-store");
     expect((await read("kept", "from=0&limit=2", tag)).status).toBe(304);
     await send("POST", "kept/trim", { before: 1 });

@@ -28,7 +28,7 @@ describe("a page may be kept", () => {
     "from=0&limit=2&wait=9",
   ])("when it ends before the tail: %s", async (query) => {
     const { headers } = await read(query);
-    expect(headers.get("Cache-Control")).toBe("private, max-age=31536000, immutable");
+    expect(headers.get("Cache-Control")).toBe("private, no-cache");
     expect(headers.get("ETag")).toMatch(/^W\/"[\w.]+"$/);
     expect(headers.get("Vary")).toBe("Accept, Authorization");
   });
@@ -69,7 +69,7 @@ describe("If-None-Match", () => {
       api.nodes.asked.length = 0;
       const kept = await read(query, tag, accept);
       expect([kept.status, kept.text, kept.headers.get("ETag")]).toEqual([304, "", tag]);
-      expect(kept.headers.get("Cache-Control")).toContain("immutable");
+      expect(kept.headers.get("Cache-Control")).toBe("private, no-cache");
       expect(kept.headers.get("Timberline-Tail")).toBe("4");
       expect([readsOf("page").length, readsOf("describe").length]).toEqual([0, 1]);
     }

@@ -34,6 +34,17 @@ test("a route of the site appends without a binding or a login", async () => {
   expect((await log.page()).records).toMatchObject([{ json: { id: 1 } }]);
 });
 
+test("the API below a prefix and the site's own client reach the cache, and a deletion purges it", async () => {
+  const log = clientOf("ann").log("ann/cached");
+  await log.append({ json: 1 });
+  await cluster.platform.beginDay();
+  const page = await log.page({ consistency: "cached" });
+  expect(await (await fetch(`${cluster.url}/orders`)).json()).toMatchObject({ next: page.next });
+  await log.delete();
+  // Each of the three requests calls the cache's entrypoint, which is billed too.
+  await expect.poll(async () => (await cluster.platform.usage()).workerRequests).toBeGreaterThanOrEqual(6);
+});
+
 test("shared caches keep no stream that needs the login of the site", async () => {
   const log = clientOf("ann").log("ann/done");
   await log.create();

@@ -47,9 +47,13 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
   changedAt: fc.record({ life: natural, fencingToken: natural, settings: natural }),
 });
 
-const state = fc
-  .tuple(withoutSlot, fc.option(fc.nat(0xffff)))
-  .map(([rest, slot]): LogState => (slot === null ? rest : { ...rest, slot }));
+const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean()).map(
+  ([rest, slot, isPublic]): LogState => ({
+    ...rest,
+    ...(slot !== null && { slot }),
+    ...(isPublic && { isPublic }),
+  }),
+);
 
 const part = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
 const volume = fc.record({

@@ -1,5 +1,6 @@
 import { expect } from "vitest";
 import { slotOf } from "../../src/log/slot.ts";
+import type { NodeOptions } from "../../src/node/options.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { AskOptions, Nodes, World } from "../../src/routing/world.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
@@ -20,7 +21,7 @@ interface Event {
 
 /** The nodes of a `Fleet`, as a Worker reaches them. They split and recover as the deployed ones do. */
 export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare"> {
-  readonly fleet = new Fleet({ ...options, sleepAfterMs: 200 });
+  readonly fleet: Fleet;
   /** Nodes ("main/2") that nothing reaches. */
   readonly down = new Set<string>();
   /** Groups whose nodes tell the Worker that they have no leader. */
@@ -34,7 +35,8 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare"> {
     sleep: async (ms) => this.fleet.pass(ms),
   };
 
-  constructor() {
+  constructor(others: Partial<NodeOptions> = {}) {
+    this.fleet = new Fleet({ ...options, sleepAfterMs: 200, ...others });
     this.fleet.passes = (from, to) => !this.down.has(from) && !this.down.has(to);
   }
 

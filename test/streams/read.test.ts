@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { problem } from "../api/harness.ts";
 import { bytes, endOf, from, json, plain, Streams } from "./streams.ts";
 
-const kept = "public, max-age=60, stale-while-revalidate=300";
+const kept = "private, no-cache";
 
 async function withRecords(count: number): Promise<Streams> {
   const api = new Streams();
@@ -95,19 +95,15 @@ describe("a read", () => {
 });
 
 describe("caching of a read", () => {
-  test("is allowed unless the answer says where an open stream ends", async () => {
+  test("is only for the reader, who must revalidate it", async () => {
     const api = await withRecords(3);
-    const control = async (query: string, headers = {}) =>
-      (await api.get("a", query, headers)).headers.get("Cache-Control");
-    expect(await control("?offset=-1")).toBe("no-cache");
+    const control = async (query: string) => (await api.get("a", query)).headers.get("Cache-Control");
+    expect(await control("?offset=-1")).toBe(kept);
     expect(await control("?offset=now")).toBe("no-store");
     expect((await api.head("a")).headers.get("Cache-Control")).toBe("no-store");
     expect(await control(from(0, "&live=long-poll"))).toBe(kept);
     await api.close("a");
     expect(await control("?offset=-1")).toBe(kept);
-    expect(await control("?offset=-1", { Authorization: "Bearer x" })).toBe(
-      kept.replace("public", "private"),
-    );
     expect(await control("?offset=now")).toBe("no-store");
     expect((await api.get("b")).headers.get("Cache-Control")).toBe("no-store");
   });

@@ -7,8 +7,8 @@ import type { Storage } from "../../src/storage/contract.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
 import "../../src/streams/subscriptions/subscriptions.ts";
 import { TimberlineDeliverer as Deliverer } from "../../src/streams/subscriptions/deliverer.ts";
-import { strictObject, strictWorker } from "../../src/strict/strict.ts";
-import worker from "../../src/worker.ts";
+import { strictCache, strictObject, strictWorker } from "../../src/strict/strict.ts";
+import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
 
 // They are loaded at their first use, but the test runner may need longer for that than a request waits.
 import "../../src/sessions/sockets.ts";
@@ -57,6 +57,7 @@ class Hasty extends Node {
   }
 }
 
+export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(Node);
 export const TimberlineDeliverer = strictObject(Deliverer);
 export const FragileNode = strictObject(Fragile);

@@ -16,6 +16,7 @@ import {
 import * as deletion from "../../routing/deletion.ts";
 import { unlisted } from "../../routing/directory.ts";
 import { assertWithin } from "../../routing/jurisdiction.ts";
+import { purge } from "../../routing/page-cache.ts";
 import { regions } from "../../routing/regions.ts";
 import type { Api } from "../../routing/visit.ts";
 import { type Call, callOf } from "../../routing/world.ts";
@@ -169,6 +170,7 @@ export const deleteCluster = route({
     if (query.confirm !== name)
       throw new Problem("invalid-request", `To delete the cluster, add ?confirm=${name}`);
     const deleted = await deletion.deleteCluster(api, callOf(c, api.world, query.timeout_ms), name);
+    purge(c);
     return c.json(outputOf(deleted.cluster, deleted.eraseAt));
   },
 });

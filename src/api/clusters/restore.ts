@@ -1,7 +1,9 @@
+import { assertAllowed } from "../../http/auth/auth.ts";
 import { decodeText, isUtf8, parseJson, readBody } from "../../http/body.ts";
 import { isMediaType } from "../../http/media-type.ts";
 import { consumerName, fencingToken, logName, producerId } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
+import { clusterNameIn } from "../../http/scope.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import {
@@ -52,8 +54,10 @@ export const restoreLogs = route({
     ),
     204: { description: "All steps are done." },
   },
-  async handle({ c, visit }) {
+  async handle({ c, grant, visit }) {
     const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
+    for (const { name, step } of commands)
+      if (step.kind === "finish" && step.state.isPublic) assertAllowed(grant, "read", clusterNameIn(c), name);
     const done = await takeSteps(await visit(), commands);
     return done === commands.length ? c.body(null, 204) : c.json({ done });
   },
@@ -127,6 +131,7 @@ const finish = z.strictObject({
     archive,
     ttlSeconds: natural.max(TTL_SECONDS_MAX).nullable(),
     expiresAt: time.nullable(),
+    isPublic: z.boolean().exactOptional(),
   }),
   timestamp: time,
   producer,

@@ -1,20 +1,21 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../../http/env.ts";
 import { mediaTypes } from "../../http/media-type.ts";
-import { type Payer, payers, readTooLate, UnreadBytes } from "../../http/payer.ts";
+import { type Payer, paidPages, payers, readTooLate, UnreadBytes } from "../../http/payer.ts";
 import { nullIfProblem, Problem } from "../../http/problem.ts";
-import { pageHeaders } from "../../http/records-out/page-response.ts";
+import { pageHeaders, streamOf } from "../../http/records-out/page-response.ts";
 import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
 import { invalidParameter } from "../../http/validation.ts";
 import type { Settings } from "../../log/types.ts";
-import type { FoundPage, PageReader } from "../../routing/page-reader.ts";
+import type { FoundPage, PageReader, Pages } from "../../routing/page-reader.ts";
 import { lastsWithin, renew, type Visit, waitWithin } from "../../routing/visit.ts";
-import { callOf } from "../../routing/world.ts";
+import { callOf, type World } from "../../routing/world.ts";
 import { positionAt } from "../../sessions/ask.ts";
+import { formats } from "../../sessions/messages.ts";
 import { openSocket, protocolOf } from "../../sessions/open-socket.ts";
 import { type Face, ONLY_TAIL, TAIL_CREDIT } from "../../sessions/protocol.ts";
 import { isEmpty, isEnd } from "../../transport/answers.ts";
-import type { PageStart } from "../../transport/protocol.ts";
+import type { Page, PageStart } from "../../transport/protocol.ts";
 
 /** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
 const longestBeatMs = 86_400_000;
@@ -44,7 +45,48 @@ export async function followBySocket(followed: Followed): Promise<Response> {
  * Follows a log by server-sent events. A reader that comes back to the end of a closed log gets 204, which ends the
  * reconnects (HTML Standard §9.2.3). Throws the problems of a read.
  */
-export async function followByEvents(followed: Followed): Promise<Response> {
+export function followByEvents(followed: Followed): Promise<Response> {
+  return eventsResponse(followed, async (first, silenceMs, firstId) => {
+    const { webSocket } = await open(followed, first, "events", null);
+    if (webSocket === null) throw new Error("a node took a socket and gave none");
+    const { state } = first.page;
+    const [beats, payer] = [renewals(followed, state), payers.get(followed.c.req.raw)];
+    return eventStream(webSocket, { silenceMs, firstId, beats, lastsMs: lastsMs(followed, state), payer });
+  });
+}
+
+/** A log whose pages come from the nodes or from the cache. */
+type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pages };
+
+/** As `followByEvents`, by long polls through the cache. The events end when a poll fails: a new request then learns why. */
+export function followThroughCache(followed: Paged, world: World): Promise<Response> {
+  const { c, reader, expiresAt } = followed;
+  async function* chunks({ page: first }: FoundPage, silenceMs: number, firstId: number | null) {
+    yield utf8.encode(preamble(firstId));
+    let hasCaughtUp = false;
+    for (let page: Page | null = first; page?.log === first.log; ) {
+      yield isEmpty(page) && !page.snapshot
+        ? utf8.encode(signOfLife)
+        : (formats.events.records(ONLY_TAIL, page).message as Uint8Array);
+      if (!hasCaughtUp && page.next >= first.tail) yield formats.events.caughtUp?.(page.next) as Uint8Array;
+      hasCaughtUp ||= page.next >= first.tail;
+      if (isEnd(page)) yield formats.events.end(ONLY_TAIL, { kind: "closed" }, page) as Uint8Array;
+      const waitMs = Math.min(silenceMs, (expiresAt ?? Infinity) - world.now());
+      if (isEnd(page) || waitMs <= 0) return;
+      page = await reader.follow(page.next, waitMs).catch(nullIfProblem);
+    }
+  }
+  return eventsResponse(followed, (...start) => paidPages(c.req.raw, streamOf(chunks(...start), 0), "end"));
+}
+
+async function eventsResponse(
+  followed: Paged,
+  events: (
+    first: FoundPage,
+    silenceMs: number,
+    firstId: number | null,
+  ) => Promise<ReadableStream<Uint8Array>>,
+): Promise<Response> {
   const lastEvent = lastEventId(followed);
   const first = await firstPage(followed, lastEvent);
   const { page, index } = first;
@@ -53,25 +95,16 @@ export async function followByEvents(followed: Followed): Promise<Response> {
     return new Response(null, { status: 204, headers: ofPage });
   const headers = { ...ofPage, "Content-Type": mediaTypes.events };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
-  const { webSocket } = await open(followed, first, "events", null);
-  if (webSocket === null) throw new Error("a node took a socket and gave none");
   // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time to live.
   const silenceMs = waitWithin(page.state, Math.max(shortestBeatMs, followed.query.wait || SILENCE_MS));
   // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
   const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
-  const stream = eventStream(webSocket, {
-    silenceMs,
-    firstId,
-    beats: renewals(followed, page.state),
-    lastsMs: lastsMs(followed, page.state),
-    payer: payers.get(followed.c.req.raw),
-  });
-  return new Response(stream, { headers });
+  return new Response(await events(first, silenceMs, firstId), { headers });
 }
 
 /** The first page of an event stream. If a reader from the snapshot comes back to trimmed records, it gets the newer snapshot. */
 async function firstPage(
-  { reader, query: { from } }: Followed,
+  { reader, query: { from } }: Paged,
   lastEvent: PageStart | null,
 ): Promise<FoundPage> {
   try {
@@ -120,7 +153,7 @@ async function open(
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */
-function lastEventId({ c, query }: Followed): PageStart | null {
+function lastEventId({ c, query }: Paged): PageStart | null {
   const header = c.req.header("Last-Event-ID") ?? "";
   const id = header === "" ? (query.lastEventId ?? "") : header;
   if (id === "") return null;
@@ -136,6 +169,10 @@ const SILENCE_MS = 15_000;
 
 const reconnectAfterMs = 500;
 const utf8 = new TextEncoder();
+
+const preamble = (firstId: number | null): string =>
+  `retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
+const signOfLife = ": nothing yet\n\n";
 
 /** The socket of a node, as its client uses it. */
 export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
@@ -179,9 +216,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     const { silenceMs, firstId = null, beats = [], lastsMs = null, payer } = options;
     this.#socket = socket;
     this.#waiting = new UnreadBytes(payer);
-    this.#waiting.add(
-      utf8.encode(`retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`),
-    );
+    this.#waiting.add(utf8.encode(preamble(firstId)));
     const all = [...beats, { everyMs: silenceMs, run: () => this.#breakSilence() }];
     this.#timers = all.map(({ everyMs, run }) => setInterval(run, everyMs));
     if (lastsMs !== null) this.#timers.push(setTimeout(() => this.#hangUp(), lastsMs));
@@ -240,7 +275,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
 
   /** A reader that does not read needs no sign of life. */
   #breakSilence(): void {
-    if (this.#isSilent && this.#waiting.isRead) this.#waiting.add(utf8.encode(": nothing yet\n\n"));
+    if (this.#isSilent && this.#waiting.isRead) this.#waiting.add(utf8.encode(signOfLife));
     this.#isSilent = true;
     this.#wake();
   }

@@ -1,6 +1,7 @@
 import type { Context } from "hono";
 import { assertAllowed, assertMayFork, authenticate, type Grant } from "../../http/auth/auth.ts";
 import { credentialInHeader } from "../../http/auth/credential.ts";
+import { hasPublicLogs } from "../../http/auth/strangers.ts";
 import type { AppEnv } from "../../http/env.ts";
 import {
   consistencyQuery,
@@ -22,6 +23,7 @@ import type { Created } from "../../log/outcome.ts";
 import { createCommand } from "../../log/state.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../log/types.ts";
 import { json, noLog, noWrite, type Route, route } from "../../routing/api-route.ts";
+import { purge } from "../../routing/page-cache.ts";
 import {
   askGroup,
   carryOut,
@@ -44,9 +46,9 @@ import {
 
 /** `PUT …/logs/{log}`. */
 export const createLog = route({
-  summary: "Create a log, or set its retention or archive rule",
+  summary: "Create a log, or change its settings",
   description:
-    "Idempotent. An existing log keeps its records and settings, except `retention` and `archive`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice, unless it comes back as a fork. With `fork`, an existing log must be this same fork, and still open (`log-exists`).",
+    "Idempotent. An existing log keeps its records and settings, except `retention`, `archive` and `public`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice, unless it comes back as a fork. With `fork`, an existing log must be this same fork, and still open (`log-exists`).",
   allows: "admin",
   problems: [
     "log-exists",
@@ -67,6 +69,7 @@ export const createLog = route({
   responses: { 200: json("It existed already.", createdOutput), 201: json("It was created.", createdOutput) },
   async handle({ c, api, params: { log: name }, body = {}, grant, visit }) {
     if (body.fork !== undefined) assertMayFork(c, grant, body.fork.source);
+    if (body.public === true) assertMayPublish(c, grant, name);
     if (body.expires_at !== undefined && body.expires_at <= api.world.now())
       throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
     const outcome = await create(await visit(), name, body);
@@ -74,10 +77,20 @@ export const createLog = route({
   },
 });
 
+/** Everybody can read a public log, so only a caller who may read it can make it public. */
+function assertMayPublish(c: Context<AppEnv>, grant: Grant, name: string): void {
+  assertAllowed(grant, "read", clusterNameIn(c), name);
+  if (!hasPublicLogs(c.env))
+    throw invalidBody([{ path: ["public"], message: 'needs the variable PUBLIC_LOGS = "on"' }]);
+}
+
 async function create(at: Visit, name: string, input: LogInput): Promise<Created> {
   const { source, until = null } = input.fork ?? {};
   const fork = source === undefined ? null : { sourceName: source, anchor: until, subOffset: 0, at: null };
-  const sets = (["retention", "archive"] as const).filter((setting) => input[setting] !== undefined);
+  const given = { ...input, isPublic: input.public };
+  const sets = (["retention", "archive", "isPublic"] as const).filter(
+    (setting) => given[setting] !== undefined,
+  );
   const wanted = { settings: settingsOf(input), fork, sets };
   if (fork !== null) {
     // If a different log has this name, the request is refused before any of that log's settings change.
@@ -219,6 +232,7 @@ export const deleteLog = route({
   responses: { 204: { description: "It is deleted." } },
   async handle({ c, params, visit }) {
     await carryOut(await visit(), { kind: "delete", name: params.log });
+    purge(c, params.log);
     return c.body(null, 204);
   },
 });
@@ -247,8 +261,11 @@ export const trimLog = route({
   params: logParams,
   body: trimInput,
   responses: changed,
-  handle: async ({ params: { log: name }, body, visit }) =>
-    change(await visit(), { kind: "trim", name, ...body }),
+  async handle({ c, params: { log: name }, body, visit }) {
+    const answer = await change(await visit(), { kind: "trim", name, ...body });
+    purge(c, name);
+    return answer;
+  },
 });
 
 const fenceInput = z

@@ -1,6 +1,6 @@
 import type { Context } from "hono";
-import { authorize } from "../../http/auth/auth.ts";
 import { credentialOfFollower, isUpgrade } from "../../http/auth/credential.ts";
+import { authorizeReader } from "../../http/auth/strangers.ts";
 import type { AppEnv } from "../../http/env.ts";
 import { mediaTypes, negotiate, prefersEvents, type ReadFormat } from "../../http/media-type.ts";
 import { logParams } from "../../http/parameters.ts";
@@ -16,6 +16,7 @@ import {
 import {
   PAGE_BYTES_DEFAULT,
   PAGE_RECORDS_MAX,
+  type ReadQuery,
   readHeaders,
   readQuery,
 } from "../../http/records-out/read-parameters.ts";
@@ -23,10 +24,12 @@ import { recordOutput, snapshotOfPage } from "../../http/records-out/schemas.ts"
 import { invalidParameter, invalidRequest } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { binary, noLog, route } from "../../routing/api-route.ts";
-import { PageReader } from "../../routing/page-reader.ts";
-import { describeLog, type Freshness, notOlderThan, type Visit } from "../../routing/visit.ts";
+import { CachedReader } from "../../routing/cached-reader.ts";
+import { cacheOf } from "../../routing/page-cache.ts";
+import { type FoundPage, PageReader } from "../../routing/page-reader.ts";
+import { describeLog, type Freshness, newest, notOlderThan, type Visit } from "../../routing/visit.ts";
 import { openBell } from "../../sessions/open-socket.ts";
-import { followByEvents, followBySocket, messageDocs } from "./follow.ts";
+import { followByEvents, followBySocket, followThroughCache, messageDocs } from "./follow.ts";
 
 /** The default number of records in a page. */
 const limitDefault = 1_000;
@@ -54,9 +57,9 @@ const pageOutput = z
 export const readRecords = route({
   summary: "Read records",
   description:
-    "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag` and can be cached. A cache may keep it after the records are trimmed or the log is deleted.",
+    "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag`. A public log needs no token, except for a WebSocket and a long read.",
   // A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol.
-  allows: (c) => authorize(c, "read", c.req.param("log") ?? "", credentialOfFollower(c, prefersEvents(c))),
+  allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfFollower(c, prefersEvents(c))),
   security: [{ bearer: ["read"] }],
   problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable", "upgrade-required"],
   params: logParams,
@@ -95,26 +98,50 @@ export const readRecords = route({
       const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
       throw invalidParameter("query", "limit", message);
     }
-    const at = await visit();
+    const consistency = consistencyOf(c, query);
     const max_bytes = query.max_bytes ?? PAGE_BYTES_DEFAULT;
-    const options = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
+    const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
+    const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
+    if (consistency === "cached" && format !== "socket") {
+      const reader = new CachedReader(c, api, log, range, openBell);
+      if (format === "events") return followThroughCache({ c, reader, query, expiresAt }, api.world);
+      return onePage(c, { ...range, format }, await reader.page(query.from, waitMs()));
+    }
+    const at = await visit();
+    const options = { ...range, consistency: consistency === "local" ? consistency : newest.consistency };
     const reader = new PageReader(c, at, log, options, openBell);
     if (format === "socket" || format === "events") {
       const followed = { c, at, log, reader, query, expiresAt };
       return format === "socket" ? followBySocket(followed) : followByEvents(followed);
     }
     const wanted = { ...query, limit, max_bytes, format };
-    const kept = await revalidated(at, log, wanted, query, c.req.header("If-None-Match") ?? "");
+    const kept = await revalidated(at, log, wanted, options, c.req.header("If-None-Match") ?? "");
     if (kept !== null) return kept;
-    const tokenMs = expiresAt === null ? query.wait : Math.max(0, expiresAt - api.world.now());
-    const { page, index } = await reader.page(query.from, Math.min(query.wait, tokenMs));
-    if (format === "raw" || limit <= PAGE_RECORDS_MAX) return pageResponse(c.req.raw, wanted, page, index);
+    const { page, index } = await reader.page(query.from, waitMs());
+    if (format === "raw" || limit <= PAGE_RECORDS_MAX) return onePage(c, wanted, { page, index });
     // All records of the long page are committed, so no replica needs to ask the leader again.
     const rest = { ...options, until: wholePage(wanted, page).next, ...notOlderThan(index) };
     const later = new PageReader(c, at, log, rest, openBell);
     return longResponse(c.req.raw, { ...wanted, format }, { page, index }, (seq) => later.follow(seq, 0));
   },
 });
+
+/** The consistency of a read. What the cache can't serve is linearizable. A stranger gets its refusal for such a read. */
+function consistencyOf(c: Context<AppEnv>, { consistency, min_index, limit = 0 }: ReadQuery) {
+  const refusal = c.get("refusal");
+  const chosen = consistency ?? (refusal === undefined ? "linearizable" : "cached");
+  const needsNode = chosen !== "cached" || min_index > 0 || limit > PAGE_RECORDS_MAX;
+  if (needsNode && refusal !== undefined) throw refusal;
+  return needsNode && chosen === "cached" ? "linearizable" : chosen;
+}
+
+/** The answer with one page. It tells the reader if it should follow the log through the cache. */
+function onePage(c: Context<AppEnv>, asked: AskedPage, { page, index }: FoundPage): Response {
+  const response = pageResponse(c.req.raw, asked, page, index);
+  if (c.get("refusal") !== undefined || (page.isCrowded && cacheOf(c) !== null))
+    response.headers.set("Timberline-Crowded", "true");
+  return response;
+}
 
 /** The parameters that each form refuses. `If-None-Match` is not among them, because caches add it by themselves. */
 const foreign = {

@@ -33,7 +33,7 @@ export const logExample = {
   ...{ name: "orders", tail: 2, earliest: 0, bytes: 36, closed: false, fencing_token: null },
   retention: { age_ms: 604_800_000, bytes: null, records: null },
   ...{ archive: { after_bytes: null, after_age_ms: null }, archived: 0 },
-  ...{ content_type: null, ttl_s: null, expires_at: null, fork: null },
+  ...{ content_type: null, ttl_s: null, expires_at: null, public: false, fork: null },
   ...{ created_at: 1_767_225_600_000, timestamp: 1_767_225_600_000 },
 };
 
@@ -59,6 +59,7 @@ export const logOutput = z
       .nullable()
       .describe("The log is deleted when it was not used for this long, s; null: never."),
     expires_at: z.int().nullable().describe("The log is deleted then, ms since the epoch; null: never."),
+    public: z.boolean().describe("Whether its records can be read without a token."),
     fork: z
       .object({
         source: z.string().describe("The log that it was forked from."),
@@ -90,6 +91,7 @@ export function logOf(log: Omit<Description, "kind" | "log">): z.infer<typeof lo
     retention: { age_ms: retention.ageMs, bytes: retention.bytes, records: retention.records },
     archive: { after_bytes: archive.afterBytes, after_age_ms: archive.afterAgeMs },
     ...{ archived, content_type: state.contentType, ttl_s: state.ttlSeconds, expires_at: state.expiresAt },
+    public: state.isPublic ?? false,
     fork: fork && { source: fork.sourceName, until: state.start },
     ...{ created_at: state.createdAt, timestamp },
     ...(restored && { restored: { from: restored.from, whole: restored.denseFrom === null } }),
@@ -104,11 +106,17 @@ const mediaType = z
   .transform((type) => type.toLowerCase())
   .openapi({ type: "string", example: "application/json" });
 
-/** The body that creates a log or a fork, or sets a log's retention or archive rule. */
+/** The body that creates a log or a fork, or changes a log's settings. */
 export const logInput = z
   .strictObject({
     retention: retention.optional().openapi({ description: "Also set if the log exists already." }),
     archive: archive.optional().openapi({ description: "Also set if the log exists already." }),
+    public: z
+      .boolean()
+      .optional()
+      .describe(
+        "Whether its records can be read without a token. Also set if the log exists already. `true` needs the variable `PUBLIC_LOGS`, and the action `read` too.",
+      ),
     content_type: mediaType.optional().openapi({
       description:
         "The media type of all records. A log of `application/json` accepts only records with `json`.",
@@ -145,6 +153,7 @@ export function settingsOf(input: LogInput): Settings {
   return {
     ...plainSettings,
     ...{ contentType, ttlSeconds, expiresAt },
+    ...(input.public !== undefined && { isPublic: input.public }),
     retention: retention
       ? { ageMs: retention.age_ms, bytes: retention.bytes, records: retention.records }
       : keepAll,

@@ -36,7 +36,7 @@ export const logs = group("List, create, change and delete logs.", {
   }),
 
   create: command({
-    about: "Create a log, or change how much an existing log keeps.",
+    about: "Create a log, or change what an existing log keeps and who may read it.",
     example: "metrics --keep-for 7d",
     takes: {
       name: log,
@@ -47,17 +47,21 @@ export const logs = group("List, create, change and delete logs.", {
       keepAll: option("--keep-all", "remove these limits"),
       afterAgeMs: option("--archive-after <TIME>", "archive older records, for example 7d", duration),
       afterBytes: option("--archive-bytes <N>", "archive the records before the newest N bytes", whole(1)),
+      isPublic: option("--public", "let everybody read its records, without a token"),
+      isPrivate: option("--private", "take that back"),
       ttlS: option("--ttl <TIME>", "delete the log when it was not used for this long, such as 1h", seconds),
       expiresAt: option("--expires <WHEN>", "delete the log then, for example 2030-12-31T08:00Z", instant),
       contentType: option("--content-type <TYPE>", "the media type of all records", lowerCase),
     },
     async run({ name, yes, keepAll, ageMs = null, records = null, bytes = null, ...others }) {
       // A log gets the fixed settings only when it is created.
-      const { afterAgeMs = null, afterBytes = null, ...fixed } = others;
+      const { afterAgeMs = null, afterBytes = null, isPublic, isPrivate, ...fixed } = others;
       const retention = { ageMs, records, bytes };
       const archive = { afterAgeMs, afterBytes };
       if (keepAll && hasBound(retention)) throw misuse("--keep-all can't be used with a limit.");
+      if (isPublic && isPrivate) throw misuse("--public can't be used with --private.");
       const rules = {
+        ...(isPublic || isPrivate ? { public: !isPrivate } : {}),
         ...(keepAll || hasBound(retention) ? { retention } : {}),
         ...(hasBound(archive) ? { archive } : {}),
       };
@@ -68,6 +72,8 @@ export const logs = group("List, create, change and delete logs.", {
       const kept = retentionText(found.retention);
       const warning = `${name} exists, and keeps ${kept}. With a limit of ${retentionText(retention)} it drops older records, for good.`;
       if (mayDrop(found, retention)) await confirm(warning, yes);
+      if (isPublic && !found.public && found.tail > found.earliest)
+        await confirm(`${name} exists, and has records. This lets everybody read them.`, yes);
       const now = Object.keys(rules).length === 0 ? found : await log.create({ ...fixed, ...rules });
       const before = retentionText(now.retention) === kept ? "" : ` Until now it kept ${kept}.`;
       const what = found.created ? "Created." : `It existed already.${before}`;
@@ -192,6 +198,7 @@ function logText(log: LogDescription): string {
       log.restored?.whole === false &&
       "not whole yet: it takes no records. Run the same restore or import again, or delete it",
     closed: log.closed ? "yes: no more records will come" : null,
+    public: log.public ? "yes: everybody can read its records" : null,
     keeps: retentionText(log.retention),
     archives: archiveText(log.archive),
     archived: log.archived > (log.fork?.until ?? log.earliest) ? `records before ${log.archived}` : null,

@@ -103,7 +103,8 @@ export async function* followLines(
   patient.saw(connection.index);
   while (!page.closed) {
     yield page;
-    page = await linesPage(patient, path, { from: page.next, waitMs, consistency: "local" });
+    const consistency = page.isCrowded ? "cached" : "local";
+    page = await linesPage(patient, path, { from: page.next, waitMs, consistency });
   }
   yield page;
 }

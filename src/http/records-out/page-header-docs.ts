@@ -18,7 +18,11 @@ export const pageHeaderDocs = {
 /** The headers of a page that can be cached. */
 export const keptHeaderDocs = {
   ETag: header("string", "The tag of a page that never changes, for `If-None-Match`."),
-  "Cache-Control": header("string", "`immutable` for a page that never changes."),
+  "Cache-Control": header("string", "`private, no-cache` for a page that never changes, else `no-store`."),
+  "Timberline-Crowded": header(
+    "boolean",
+    "If present: follow this log by long polls with `consistency=cached`.",
+  ),
 };
 
 /** The additional headers of raw bytes. */

@@ -106,12 +106,12 @@ function isSettled({ from }: AskedPage, { next, tail }: Page): boolean {
 }
 
 /**
- * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache would serve it to
- * clients without a token, or with a token for other logs. `Vary` separates formats and tokens.
+ * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache can't check tokens. `no-cache`,
+ * because the page must not outlive its records. `Vary` separates formats and tokens.
  */
 export function keptHeaders(asked: AskedPage, log: LogId): HeaderValues {
   return {
-    "Cache-Control": "private, max-age=31536000, immutable",
+    "Cache-Control": "private, no-cache",
     Vary: "Accept, Authorization",
     ETag: tagOf(asked, log),
   };

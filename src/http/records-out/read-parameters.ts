@@ -29,6 +29,12 @@ const fromParameter = z
 export const readQuery = z
   .strictObject({
     ...consistencyQuery,
+    consistency: z
+      .enum(["linearizable", "local", "cached"])
+      .optional()
+      .openapi({
+        description: `${consistencyQuery.consistency.description} \`cached\`: what was true at most two seconds ago; it reaches no node if other readers ask the same. The default is \`linearizable\`. A public log without a token allows only \`cached\`, which is then the default.`,
+      }),
     ...accessTokenQuery,
     from: fromParameter.default({ at: "earliest" }).openapi({ default: "earliest" }),
     until: naturalParameter()

@@ -79,6 +79,8 @@ export class FanOut {
     return this.#byLog.size > 0;
   }
 
+  readonly #subscribersOf = (log: LogId): number => this.#byLog.get(log)?.size ?? 0;
+
   /** Adds a subscriber, or moves it to the end of the queue. It is served from the next `settled` on. */
   join(subscriber: Subscriber): void {
     const { log } = subscriber.position;
@@ -112,6 +114,7 @@ export class FanOut {
     const replica = this.#replica();
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return;
+    replica.subscribersOf = this.#subscribersOf;
     if (this.#byLog.size > 0 && index !== this.#toldIndex)
       this.#wake(replica.changed(this.#toldIndex, index));
     this.#toldIndex = advanced(this.#toldIndex, index, "the index that tails know");

@@ -87,6 +87,7 @@ export function evaluate(
   if (slot !== null) return { kind: "moved", slot };
   if (newest === null) return { kind: "log-not-found" };
   const life = asSeen(newest);
+  if (query.kind === "page" && query.onlyPublic && !life.state.isPublic) return { kind: "log-not-found" };
   if (life.deleted) return { kind: isHeld(life.id, view) ? "log-gone" : "log-not-found" };
   const { id: log } = life;
   switch (query.kind) {

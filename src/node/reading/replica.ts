@@ -17,6 +17,8 @@ import { resultOf } from "./queries.ts";
 export class Replica {
   /** Shares the node's time between its readers. */
   readonly pace: Pace;
+  /** How many subscribers a log has here. The node's `FanOut` sets this, if there is one. */
+  subscribersOf: (log: LogId) => number = () => 0;
   readonly #raft: Raft;
   readonly #storage: Storage;
   readonly #splits: Splits;

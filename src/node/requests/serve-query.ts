@@ -91,12 +91,22 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
     return;
   }
   parts.pace.charge(tenant, resultCostMs(result));
-  const answer: Answer = { kind: "result", result, index };
+  const marked =
+    result.kind === "page" && isCrowded(parts, result) ? { ...result, isCrowded: true as const } : result;
+  const answer: Answer = { kind: "result", result: marked, index };
   if (query.kind === "page" && result.kind === "page" && mayWait(query, result)) {
     awaitTail(parts, request, query, result, ticket, answer);
   } else {
     ticket.answer(answer);
   }
+}
+
+/** With this many followers at one node, a log is crowded. Fewer are cheaper to serve by sockets than through the cache. */
+export const CROWD = 1_000;
+
+function isCrowded({ replica, waiting: { tails } }: MemberParts, { log }: Page): boolean {
+  const room = CROWD - replica.subscribersOf(log);
+  return tails.size >= room && tails.count((wait) => wait.log === log) >= room;
 }
 
 /** Fetches the missing parts of volumes, and then reads again. */

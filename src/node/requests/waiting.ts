@@ -89,6 +89,10 @@ class Waits<T extends { readonly run: () => void }> {
     return this.#waits.size;
   }
 
+  count(matches: (wait: T) => boolean): number {
+    return [...this.#waits].filter(matches).length;
+  }
+
   /** Returns a function that cancels the wait. */
   add(wait: T): () => void {
     this.#waits.add(wait);

@@ -8,7 +8,7 @@ import { type Change, Field, type Fields, limitField, limitIn } from "../widgets
 export function changesOf(log: Log, description: LogDescription, { allows }: Access): readonly Change[] {
   return [
     ...(allows("append", log.name) ? [fence, close] : []),
-    ...(allows("admin", log.name) ? [fork, retain, trim, remove] : []),
+    ...(allows("admin", log.name) ? [fork, retain, publish, trim, remove] : []),
   ].map((changeOf) => changeOf(log, description));
 }
 
@@ -43,6 +43,14 @@ const retain = (log: Log, { retention }: LogDescription): Change => ({
   says: "The log drops its oldest records by itself once they exceed one of these limits. Dropped records can't be brought back.",
   fields: <RetentionFields of={retention} />,
   run: (fields) => log.create({ retention: retentionIn(fields) }),
+});
+
+const publish = (log: Log, { public: isPublic }: LogDescription): Change => ({
+  name: isPublic ? "Make private" : "Make public",
+  says: isPublic
+    ? "Within two seconds, reading this log needs a token again."
+    : "Everybody who knows its address can read all records of this log, without a token.",
+  run: () => log.create({ public: !isPublic }),
 });
 
 const trim = (log: Log, { earliest, tail }: LogDescription): Change => ({

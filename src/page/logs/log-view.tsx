@@ -82,6 +82,7 @@ function Facts({ of: log }: { readonly of: LogDescription }) {
       {log.ttlS && <Fact name="Is deleted unused after">{exactSpan(log.ttlS * 1_000)}</Fact>}
       {log.fencingToken !== null && <Fact name="Fencing token">{log.fencingToken}</Fact>}
       {log.restored?.whole === false && <Fact name="Restored">not whole yet</Fact>}
+      {log.public && <Fact name="Public">everybody can read it</Fact>}
       {log.closed && <Fact name="State">closed</Fact>}
     </dl>
   );

@@ -37,6 +37,7 @@ describe("a log", () => {
         content_type: null,
         ttl_s: null,
         expires_at: null,
+        public: false,
         fork: null,
       },
       retention: { age_ms: null, bytes: null, records: null },

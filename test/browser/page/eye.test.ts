@@ -37,7 +37,7 @@ const places: readonly (readonly [address: string, shows: string, dialogs: reado
   [
     `logs/${encodeURIComponent(longName)}`,
     "main:has(.tree):has([popovertarget]) td [aria-haspopup=dialog]",
-    ["Move", "Fork", "Fence", "Limit what it keeps", "Trim", "Close the log", "Delete"],
+    ["Move", "Fork", "Fence", "Limit what it keeps", "Make public", "Trim", "Close the log", "Delete"],
   ],
   ["rates", "figure li", []],
   ["tenants", "tbody button", ["Set limits"]],

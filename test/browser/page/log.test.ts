@@ -226,6 +226,16 @@ describe("a log is changed after its dialog has said how:", () => {
     await page.getByRole("link", { name: "b", exact: true }).waitFor();
   });
 
+  test("public, and private again", async () => {
+    await choose("Make public");
+    await confirm("Make public");
+    await page.getByText("everybody can read it").waitFor();
+    await choose("Make private");
+    await confirm("Make private");
+    await page.getByText("everybody can read it").waitFor({ state: "detached" });
+    expect(await log.describe()).toMatchObject({ public: false });
+  });
+
   test("retention", async () => {
     await log.create({ retention: { ageMs: 90_000, records: null, bytes: null } });
     await page.getByText("90 seconds").waitFor();

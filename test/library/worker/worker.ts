@@ -2,7 +2,7 @@ import { Hono } from "hono";
 import { getCookie } from "hono/cookie";
 import { client, TimberlineNode as Node, type Permissions, timberline } from "../../../src/index.ts";
 
-export { TimberlineDeliverer, TimberlineService } from "../../../src/index.ts";
+export { TimberlineCache, TimberlineDeliverer, TimberlineService } from "../../../src/index.ts";
 
 type NodeParts = ConstructorParameters<typeof Node>;
 
@@ -22,6 +22,7 @@ function authorize(request: Request): Permissions | null {
 const app = new Hono();
 app.get("/", (c) => c.text(`Hello ${getCookie(c, "user") ?? "stranger"}`));
 app.post("/orders", async (c) => c.json(await client.log("ann/sold").append({ json: await c.req.json() })));
+app.get("/orders", async (c) => c.json(await client.log("ann/cached").page({ consistency: "cached" })));
 app.route("/log", timberline({ regions: ["weur", "enam", "apac"], authorize }));
 app.route("/sites/:site/log", timberline({ authorize }));
 // For the program that starts the cluster, and waits until it is ready.

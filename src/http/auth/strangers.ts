@@ -1,0 +1,35 @@
+import type { Context } from "hono";
+import type { AppEnv, Env } from "../env.ts";
+import { Problem } from "../problem.ts";
+import { authorize, type Grant } from "./auth.ts";
+import { type Credential, isUpgrade } from "./credential.ts";
+
+/** The tenant of all strangers: readers who may read only public logs. No log's name begins like this. */
+export const STRANGERS = "(public)";
+
+const strangers: Grant = { actions: [], prefix: STRANGERS, cluster: null, expiresAt: null };
+
+export const hasPublicLogs = (env: Env): boolean => env.PUBLIC_LOGS === "on";
+
+/**
+ * As `authorize` for the action `read`, but a caller who may not read the log goes on as a stranger. The variable `refusal` then
+ * has the problem that the caller gets unless the log is public. A token that is invalid is refused at once, so that its client
+ * fetches a new one. So is a WebSocket: a node would have to serve it, also after the log stops being public.
+ */
+export async function authorizeReader(
+  c: Context<AppEnv>,
+  log: string,
+  credential: Credential | null,
+): Promise<Grant> {
+  try {
+    return await authorize(c, "read", log, credential);
+  } catch (error) {
+    if (!(error instanceof Problem) || !hasPublicLogs(c.env) || isUpgrade(c)) throw error;
+    const isUnknown = error.kind === "unauthorized" && credential === null;
+    if (!isUnknown && error.kind !== "forbidden") throw error;
+    if (c.get("tenant") === undefined) await c.get("admit")?.(c, strangers);
+    c.set("tenant", STRANGERS);
+    c.set("refusal", error);
+    return strangers;
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * The side of the page cache that talks to the nodes. Cloudflare keeps and joins the answers of the entrypoint `TimberlineCache`,
+ * and this module makes them. `cached-reader.ts` asks for them. See decision 26.
+ */
+import { Context } from "hono";
+import { STRANGERS } from "../http/auth/strangers.ts";
+import { type AppEnv, type Env, executionOf } from "../http/env.ts";
+import { TIMEOUT_MS } from "../http/parameters.ts";
+import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
+import { clusterNameIn } from "../http/scope.ts";
+import { pack } from "../log/packed.ts";
+import { isEmpty } from "../transport/answers.ts";
+import type { Page, PageStart } from "../transport/protocol.ts";
+import { type FoundPage, type OpenBell, PageReader } from "./page-reader.ts";
+import { type Api, newest } from "./visit.ts";
+import { callOf } from "./world.ts";
+
+/** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
+export const FRESH_S = 2;
+
+/** How long the cache keeps a settled page, s. After a lost purge, deleted records stay this long, but nobody gets them. */
+export const SETTLED_S = 3_600;
+
+/** What a reader asks the cache for. All of it is in the URL, so it is the key. The reader's token is checked before. */
+export interface Wish {
+  readonly cluster: string;
+  readonly log: string;
+  /** The tenant that pays for the work of the nodes. */
+  readonly tenant: string;
+  readonly from: PageStart;
+  readonly until?: number | undefined;
+  readonly limit: number;
+  readonly max_bytes: number;
+  /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
+  readonly endsAt?: number | undefined;
+  /** Only changes the key, if the cache has the page of another life. */
+  readonly life?: string;
+}
+
+/** A page in the cache. */
+export interface KeptPage extends FoundPage {
+  /** Pages with the same `life` agree on each record. It changes with a deletion, a restore, a split and a forced recovery. */
+  readonly life: string;
+  /** Whether it is kept for `SETTLED_S`. Then its records may be gone by now. */
+  readonly isSettled: boolean;
+}
+
+/** The entrypoint `TimberlineCache`, as the Worker calls it. */
+export interface PageCache {
+  fetch(request: Request): Promise<Response>;
+  purge(tag: string): Promise<void>;
+}
+
+export const requestOf = (wish: Wish): Request =>
+  new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(wish))}`);
+
+/** The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay in a jurisdiction. */
+export function cacheOf(c: Context<AppEnv>): PageCache | null {
+  if (c.env.JURISDICTION) return null;
+  return Reflect.get(executionOf(c)?.exports ?? {}, "TimberlineCache") ?? null;
+}
+
+/**
+ * Asks the cache to drop the pages of a log, or of the whole cluster. Nothing waits for this, because no promise depends on it:
+ * Cloudflare allows only a few purges a minute.
+ */
+export function purge(c: Context<AppEnv>, log?: string): void {
+  const cluster = clusterNameIn(c);
+  const purged = cacheOf(c)?.purge(log === undefined ? cluster : `${cluster}/${log}`);
+  if (purged !== undefined) c.executionCtx.waitUntil(purged.catch(() => undefined));
+}
+
+/** How long a page that may change is kept, s. Only a read at a node renews a time to live, so a short one allows no cache. */
+export const freshS = ({ state }: Page): number =>
+  (state.ttlSeconds ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
+
+/** Answers a request of `requestOf` with a packed `KeptPage`, or with a problem, which no cache keeps. */
+export async function answerWish(
+  request: Request,
+  env: Env,
+  api: Api,
+  openBell: OpenBell,
+): Promise<Response> {
+  try {
+    const wish: Wish = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
+    const kept = await read(wish, new Context<AppEnv>(request, { env }), api, openBell);
+    const headers = {
+      // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
+      "Cache-Control": `s-maxage=${kept.isSettled ? SETTLED_S : freshS(kept.page)}`,
+      "Cache-Tag": `${wish.cluster},${wish.cluster}/${wish.log}`,
+    };
+    return new Response(pack([kept]) as Uint8Array<ArrayBuffer>, { headers });
+  } catch (error) {
+    return problemResponse(error instanceof Problem ? error : internalProblem(error));
+  }
+}
+
+/** Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits meaningless. */
+async function read(wish: Wish, c: Context<AppEnv>, api: Api, openBell: OpenBell): Promise<KeptPage> {
+  const { world, directory, groups, roster } = api;
+  const { log, from, tenant, endsAt = 0 } = wish;
+  const onlyPublic = tenant === STRANGERS;
+  c.set("tenant", tenant);
+  const call = callOf(c, world, TIMEOUT_MS);
+  const cluster = await (onlyPublic
+    ? directory.resolveForAnyone(call, wish.cluster, world.now())
+    : directory.resolve(call, wish.cluster));
+  const options = { ...wish, ...newest, timeout_ms: TIMEOUT_MS, onlyPublic };
+  const reader = new PageReader(c, { api, call, cluster }, log, options, openBell);
+  const historyOf = (group: typeof cluster): string => `${group.name} ${roster.mark(group).recoveryTerm}`;
+  const before = historyOf(groups.holder(cluster, log).group);
+  const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
+  const history = historyOf(reader.group);
+  // If this isolate learned of a recovery during the read, the page may be from before it or after it.
+  const isSettled = history === before && isFinal(from, page);
+  return { page, index, life: `${history} ${page.log} ${page.state.changedAt.life}`, isSettled };
+}
+
+/** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */
+export const isFinal = (from: PageStart, page: Page): boolean =>
+  from.at === "seq" && !isEmpty(page) && (page.next < page.tail || page.state.closed);

@@ -1,0 +1,99 @@
+import { setImmediate } from "node:timers/promises";
+import type { Env } from "../../src/http/env.ts";
+import { answerWish, type PageCache } from "../../src/routing/page-cache.ts";
+import { createApi } from "../../src/routing/visit.ts";
+import type { AskOptions, World } from "../../src/routing/world.ts";
+import { formatOffset, parseOffset } from "../../src/streams/headers.ts";
+import { StandInCache } from "../../src/strict/cache.ts";
+import { createWholeApp } from "../../src/timberline.ts";
+import type { AnswerOf } from "../../src/transport/answers.ts";
+import type { NodeAddress, Request as NodeRequest, Reply } from "../../src/transport/protocol.ts";
+import { FakeNodes } from "../api/fake-nodes.ts";
+
+/** The context of a Worker that exports the cache's entrypoint. The entrypoint has an isolate of its own. */
+export function withCache(world: World, env: Partial<Env>, cache = new StandInCache(world.now)) {
+  const api = createApi(world);
+  const TimberlineCache: PageCache = {
+    fetch: (request) => cache.fetch(request, () => answerWish(request, env as Env, api, async () => null)),
+    purge: async (tag) => void (await cache.purge({ tags: [tag] })),
+  };
+  return { exports: { TimberlineCache }, waitUntil: () => {} } as unknown as ExecutionContext;
+}
+
+/** Nodes that count their reads, and let a read wait for the next command. */
+class WaitingNodes extends FakeNodes {
+  reads = 0;
+  #news = Promise.withResolvers<void>();
+  /** The replies since the last command. A crowd asks the same again and again. */
+  readonly #replies = new Map<string, Promise<unknown>>();
+
+  override async ask<R extends NodeRequest>(to: NodeAddress, request: R, options: AskOptions) {
+    const asked: NodeRequest = request;
+    if (asked.kind !== "query") {
+      const reply = await super.ask(to, request, options);
+      this.#replies.clear();
+      this.#news.resolve();
+      this.#news = Promise.withResolvers();
+      return reply;
+    }
+    this.reads += 1;
+    if (asked.query.kind === "page" && asked.query.waitMs > 0) await this.#news.promise;
+    const key = JSON.stringify(asked.query);
+    const reply = this.#replies.get(key) ?? super.ask(to, request, options);
+    this.#replies.set(key, reply);
+    return reply as Promise<Reply<AnswerOf<R>>>;
+  }
+}
+
+/** A long poll of each API from a record on, and where its answer says to continue. */
+const polls = {
+  native: {
+    path: (seq: number) => `logs/a/records?from=${seq}&wait=30000`,
+    nextOf: ({ headers }: Response) => Number(headers.get("Timberline-Next")),
+    cached: "&consistency=cached",
+  },
+  streams: {
+    path: (seq: number) => `stream/a?offset=${formatOffset(seq)}&live=long-poll`,
+    nextOf: ({ headers }: Response) => parseOffset(headers.get("Stream-Next-Offset") ?? "")?.seq,
+    cached: "&cursor=1",
+  },
+};
+
+export interface Crowd {
+  readonly followers: number;
+  readonly records: number;
+  readonly face: keyof typeof polls;
+  readonly isCached: boolean;
+}
+
+/**
+ * Simulated followers poll one log through the real Worker. A record comes each half second, when all of them wait. Returns how
+ * many reads reached a node. Throws unless each follower gets each record, alone and in order.
+ */
+export async function readsOfCrowd({ followers, records, face, isCached }: Crowd): Promise<number> {
+  const nodes = new WaitingNodes();
+  const world = { nodes: () => nodes, now: () => nodes.clock, random: () => 0.5, sleep: async () => {} };
+  const env = { LOCAL: "on" };
+  const [app, execution] = [createWholeApp(createApi(world)), withCache(world, env)];
+  const send = async (path: string, init?: RequestInit) =>
+    app.fetch(new Request(`http://localhost/v1/${path}`, init), env, execution);
+  const { path, nextOf, cached } = polls[face];
+  const poll = async (seq: number): Promise<void> => {
+    const answer = await send(path(seq) + (isCached ? cached : ""));
+    const text = await answer.text();
+    if (nextOf(answer) !== seq + 1 || !text.includes(`record ${seq}`)) throw new Error(`at ${seq}: ${text}`);
+  };
+  const headers = { "Content-Type": "text/plain" };
+  await send("stream/a", { method: "PUT", headers });
+  // The first read loads its route.
+  await send(face === "native" ? "logs/a/records" : "stream/a");
+  nodes.reads = 0;
+  for (let seq = 0; seq < records; seq += 1) {
+    const polled = Promise.all(Array.from({ length: followers }, () => poll(seq)));
+    await setImmediate();
+    nodes.clock += 500;
+    await send("stream/a", { method: "POST", headers, body: `record ${seq}` });
+    await polled;
+  }
+  return nodes.reads;
+}

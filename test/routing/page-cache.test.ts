@@ -1,0 +1,373 @@
+import { SignJWT } from "jose";
+import { beforeEach, describe, expect, test } from "vitest";
+import { pack } from "../../src/log/packed.ts";
+import { plainSettings } from "../../src/log/state.ts";
+import { FanOut } from "../../src/node/reading/fan-out.ts";
+import type { Subscriber } from "../../src/node/reading/replica.ts";
+import { CROWD } from "../../src/node/requests/serve-query.ts";
+import { toIndex } from "../../src/raft/types.ts";
+import { FRESH_S, SETTLED_S } from "../../src/routing/page-cache.ts";
+import type { Nodes } from "../../src/routing/world.ts";
+import { formatOffset } from "../../src/streams/headers.ts";
+import { StandInCache } from "../../src/strict/cache.ts";
+import { limits } from "../../src/strict/rules.ts";
+import type { Page } from "../../src/transport/protocol.ts";
+import { type Answered, Harness, problem } from "../api/harness.ts";
+import { answersOf } from "../node/fake-host.ts";
+import { readsOfCrowd, withCache } from "./crowd.ts";
+import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+
+const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "s".repeat(32), PUBLIC_LOGS: "on" };
+const bearer = (token: string) => ({ Authorization: `Bearer ${token}` });
+const admin = bearer("admin");
+const signed = async (claims: object) =>
+  bearer(
+    await new SignJWT({ actions: ["read"], prefix: "", ...claims })
+      .setProtectedHeader({ alg: "HS256" })
+      .sign(new TextEncoder().encode(vars.JWT_SECRET)),
+  );
+
+let api: Harness;
+let cache: StandInCache;
+
+function begin(harness: Harness): void {
+  api = harness;
+  const world = {
+    nodes: () => api.nodes as Nodes,
+    now: () => api.now,
+    random: () => 0.5,
+    sleep: async () => {},
+  };
+  cache = new StandInCache(world.now);
+  api.execution = withCache(world, vars, cache);
+}
+
+const get = (path: string, headers = {}) => api.send("GET", `/v1/${path}`, { headers });
+const put = (log: string, body: object, headers = admin) =>
+  api.sendJson("PUT", `/v1/logs/${log}`, body, headers);
+const post = (path: string, body: object) => api.sendJson("POST", `/v1/${path}`, body, admin);
+const append = (log: string, ...texts: string[]) =>
+  post(`logs/${log}/records`, { records: texts.map((data) => ({ data })) });
+const remove = (log: string) => api.send("DELETE", `/v1/logs/${log}`, { headers: admin });
+const cached = (query: string, log = "a", headers = admin) =>
+  get(`logs/${log}/records?consistency=cached&${query}`, headers);
+const dataOf = ({ json }: Answered): unknown =>
+  json.records?.map(({ data }: { data: string }) => data) ?? json;
+
+function pass(seconds = FRESH_S): void {
+  api.now += seconds * 1_000;
+}
+
+/** Where the pages begin that the nodes are asked for meanwhile. */
+async function readsDuring(work: () => Promise<unknown>): Promise<readonly unknown[]> {
+  api.nodes.asked.length = 0;
+  await work();
+  return api.nodes.asked.flatMap(({ request }) =>
+    request.kind === "query" && request.query.kind === "page"
+      ? [Object.values(request.query.from).at(-1)]
+      : [],
+  );
+}
+
+/** Others use up the account's purges, so all later ones are lost. */
+async function losePurges(): Promise<void> {
+  for (let purge = 0; purge < limits.purgeBurst; purge += 1) await cache.purge({ tags: ["other"] });
+}
+
+beforeEach(async () => {
+  begin(new Harness(vars));
+  await put("a", {});
+  await append("a", "0", "1", "2");
+});
+
+test.each(["native", "streams"] as const)(
+  "a crowd of %s followers costs the nodes what one does",
+  async (face) => {
+    const crowd = { face, followers: 50, records: 5 };
+    expect(await readsOfCrowd({ ...crowd, isCached: false })).toBe(500);
+    expect(await readsOfCrowd({ ...crowd, isCached: true })).toBe(10);
+  },
+);
+
+describe("a page at the tail", () => {
+  test("is kept for two seconds, but never for a reader who asks for a fresh one", async () => {
+    await cached("from=1");
+    await append("a", "3");
+    expect(await readsDuring(async () => expect(dataOf(await cached("from=1"))).toEqual(["1", "2"]))).toEqual(
+      [],
+    );
+    for (const fresh of ["", "&consistency=local", "&consistency=cached&min_index=1"])
+      expect(dataOf(await get(`logs/a/records?from=1${fresh}`, admin))).toEqual(["1", "2", "3"]);
+    pass();
+    expect(dataOf(await cached("from=1"))).toEqual(["1", "2", "3"]);
+  });
+
+  test("is fresh in a catch-up of Durable Streams, also with a cursor", async () => {
+    const cursor = (await get("stream/a", admin)).headers.get("Stream-Cursor");
+    const path = `stream/a?offset=${formatOffset(1)}&cursor=${cursor}`;
+    await get(path, admin);
+    await append("a", "3");
+    expect((await get(path, admin)).text).toBe("123");
+    await post("logs/a/close", {});
+    pass();
+    await get(path, admin);
+    expect(await readsDuring(() => get(path, admin))).toEqual([]);
+  });
+
+  test("is not served after its time if the nodes fail, and their problem is not kept", async () => {
+    await cached("from=1");
+    pass();
+    for (const id of [1, 2, 3]) api.nodes.faults.set(`main/${id}`, ["archive-unavailable"]);
+    expect((await cached("from=1")).status).toBe(503);
+    expect((await cached("from=1")).status).toBe(200);
+    expect(await cached("from=4")).toMatchObject(problem(416, "beyond-tail", { tail: 3 }));
+    await append("a", "3", "4");
+    expect(dataOf(await cached("from=4"))).toEqual(["4"]);
+  });
+
+  test("is not kept if only reads keep its log alive for a short time", async () => {
+    await put("brief", { ttl_s: 5 });
+    await cached("", "brief");
+    expect(await readsDuring(() => cached("", "brief"))).toEqual(["earliest"]);
+  });
+
+  test("that is empty too early makes its reader pause, and never beyond its wait", async () => {
+    await cached("from=3&wait=30000");
+    await cached("from=3&wait=300");
+    expect(api.slept).toEqual([FRESH_S * 1_000, 300]);
+  });
+});
+
+describe("a settled page", () => {
+  const settled = "from=0&limit=2";
+  beforeEach(() => cached(settled));
+
+  test("is read once an hour, and shows the log's present tail", async () => {
+    await append("a", "3");
+    pass(SETTLED_S - 1);
+    const reads = await readsDuring(async () => {
+      expect((await cached(settled)).json).toMatchObject({ next: 2, tail: 4, complete: false });
+      expect(dataOf(await cached(`${settled}&until=3`))).toEqual(["0", "1"]);
+    });
+    expect(reads).toEqual(["tail"]);
+  });
+
+  test("is purged by a trim, and by a deletion in either API", async () => {
+    await post("logs/a/trim", { before: 1 });
+    expect(await cached(settled)).toMatchObject(problem(410, "trimmed"));
+    for (const path of ["logs/a", "stream/a"]) {
+      await put("a", {});
+      await cached("");
+      await api.send("DELETE", `/v1/${path}`, { headers: admin });
+      expect(await cached("")).toMatchObject(problem(404, "log-not-found"));
+    }
+  });
+
+  test("outlives its records by at most two seconds if purges are lost", async () => {
+    await losePurges();
+    await post("logs/a/trim", { before: 1 });
+    expect(dataOf(await cached(settled))).toEqual(["0", "1"]);
+    pass();
+    expect(await cached(settled)).toMatchObject(problem(410, "trimmed", { earliest: 1 }));
+    await remove("a");
+    pass();
+    expect(await cached(settled)).toMatchObject(problem(404, "log-not-found"));
+  });
+
+  test("ends with its log's time", async () => {
+    await put("timed", { expires_at: api.nodes.clock + 60_000 });
+    await append("timed", "0", "1", "2");
+    await cached(settled, "timed");
+    api.nodes.clock += 60_000;
+    pass();
+    expect(await cached(settled, "timed")).toMatchObject(problem(404, "log-not-found"));
+  });
+
+  test("is not served for a new life of its name, whose own page is then kept", async () => {
+    await put("b", {});
+    await append("b", "x", "y", "z");
+    await losePurges();
+    await remove("a");
+    await put("a", { fork: { source: "b" } });
+    pass();
+    expect(dataOf(await cached(settled))).toEqual(["x", "y"]);
+    expect(await readsDuring(() => cached(settled))).toEqual([]);
+  });
+
+  test("reaches no token for other logs, and no other cluster", async () => {
+    expect((await cached(settled, "a", await signed({ prefix: "b" }))).status).toBe(403);
+    expect((await cached(settled, "a", await signed({ actions: ["append"] }))).status).toBe(403);
+    expect((await cached(settled, "a", bearer("wrong"))).status).toBe(401);
+    expect((await get(`logs/a/records?${settled}`)).status).toBe(401);
+    await api.sendJson("PUT", "/v1/clusters/eu", { regions: ["weur"] }, admin);
+    const elsewhere = await get(`clusters/eu/logs/a/records?consistency=cached&${settled}`, admin);
+    expect(elsewhere).toMatchObject(problem(404, "log-not-found"));
+  });
+
+  test("is paid by the tenant that asks for it", async () => {
+    await readsDuring(async () => cached(settled, "a", await signed({ prefix: "a" })));
+    expect(api.nodes.asked.map(({ request }) => request.tenant)).toEqual(["a", "a"]);
+  });
+});
+
+describe("with real nodes", () => {
+  let nodes: FleetNodes;
+  beforeEach(() => {
+    nodes = new FleetNodes({ requestsMax: CROWD, readersMax: CROWD });
+    begin(nodes.isolate());
+  });
+
+  test("a settled page follows its log through a split", async () => {
+    const [log = ""] = namesIn(3);
+    await put(log, {});
+    await append(log, "0", "1", "2");
+    await cached("from=0&limit=2", log);
+    nodes.split();
+    await losePurges();
+    pass();
+    expect(dataOf(await cached("from=0&limit=2", log))).toEqual(["0", "1"]);
+    await losePurges();
+    await post(`logs/${log}/trim`, { before: 1 });
+    pass();
+    expect(await cached("from=0&limit=2", log)).toMatchObject(problem(410, "trimmed"));
+  });
+
+  test("records that a forced recovery has lost are not served for the new ones", async () => {
+    await put("a", {});
+    nodes.fleet.pass(1_000);
+    nodes.down.add("main/3");
+    await append("a", "lost", "too");
+    expect(dataOf(await cached("from=0&limit=1"))).toEqual(["lost"]);
+    nodes.down.clear();
+    nodes.loseMajority();
+    const recovery = { lost: [1, 2], accept_data_loss: true };
+    expect((await post("clusters/main/members/3/recover", recovery)).status).toBe(200);
+    await append("a", "new", "ones", "and more");
+    expect(dataOf(await cached("from=0&limit=1"))).toEqual(["new"]);
+  });
+
+  test("a log is crowded if many wait for it at a node, by polls or by sockets", async () => {
+    const hintOf = async (log: string) =>
+      (await get(`logs/${log}/records`)).headers.get("Timberline-Crowded");
+    for (const log of ["a", "b"]) await put(log, {});
+    const node = nodes.fleet.node("main/1");
+    const range = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 1 } as const;
+    const query = { kind: "page", name: "a", ...range, waitMs: 5_000 } as const;
+    const wait = () => answersOf(node, { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
+    const { result } = nodes.query("main/1", { ...query, waitMs: 0 }) as { result: Page };
+    const options = { pageRecords: 1, pageBytes: 1, roundBytes: 1, stallMs: 1 };
+    const tails = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
+    for (let at = 0; at < CROWD / 2; at += 1) tails.join({ position: { log: result.log } } as Subscriber);
+    tails.settled();
+    for (let at = 1; at < CROWD / 2; at += 1) wait();
+    expect(await hintOf("a")).toBe(null);
+    wait();
+    expect([await hintOf("a"), await hintOf("b")]).toEqual(["true", null]);
+    api.execution = undefined;
+    expect(await hintOf("a")).toBe(null);
+  });
+});
+
+describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
+  const events = { Accept: "text/event-stream" };
+  beforeEach(async () => {
+    if (how === "without") api.execution = undefined;
+    await put("a", { public: true });
+  });
+
+  test("is read without a token, or with one for other logs, in both APIs", async () => {
+    await post("logs/a/close", {});
+    for (const headers of [{}, await signed({ prefix: "b" })]) {
+      const page = await get("logs/a/records", headers);
+      expect([dataOf(page), page.headers.get("Timberline-Crowded")]).toEqual([["0", "1", "2"], "true"]);
+      expect(page.headers.get("Timberline-Index")).toBe("0");
+      const stream = await get("stream/a", headers);
+      expect([stream.text, stream.headers.get("Content-Security-Policy")]).toEqual(["012", "sandbox"]);
+      expect((await get("stream/a?offset=-1&live=long-poll", headers)).text).toBe("012");
+      expect((await get("stream/a?offset=-1&live=sse", headers)).text).toContain('"streamClosed":true');
+      const { text } = await get("logs/a/records?from=2", { ...headers, ...events });
+      expect(text).toMatch(/^retry: 500\n\nid: 3\nevent: record\n.*"2"}\n\nid: 3\nevent: closed\n/);
+    }
+    expect(new Set(api.nodes.asked.slice(-3).map(({ request }) => request.tenant))).toContain("(public)");
+  });
+
+  test("ends its events before the request has used up its calls", async () => {
+    const { text } = await get("logs/a/records?from=tail", events);
+    expect(text).toBe(`retry: 500\nid: 3\n\n${": nothing yet\n\n".repeat(28)}`);
+  });
+
+  test("allows nothing else without a token", async () => {
+    const reads = ["consistency=linearizable", "consistency=local", "min_index=1", "limit=10001"];
+    const paths = [...reads.map((query) => `/records?${query}`), "", "/export", "/consumers"];
+    const asked = await readsDuring(async () => {
+      for (const path of paths) expect((await get(`logs/a${path}`)).status).toBe(401);
+      expect((await get("logs/a/records", { Upgrade: "websocket" })).status).toBe(401);
+      expect((await get("logs/a/records", bearer("expired"))).status).toBe(401);
+      expect((await api.appendRecords("a", { data: "3" })).status).toBe(401);
+    });
+    expect(asked).toEqual([]);
+  });
+
+  test("is private again within two seconds, and its forks are private", async () => {
+    expect((await put("fork", { fork: { source: "a" } })).json.public).toBe(false);
+    expect((await get("logs/fork/records")).status).toBe(401);
+    await get("logs/a/records?from=0&limit=1");
+    expect((await put("a", { retention: {} })).json.public).toBe(true);
+    expect((await put("a", { public: false })).json.public).toBe(false);
+    pass();
+    expect((await get("logs/a/records?from=0&limit=1")).status).toBe(401);
+  });
+
+  test("tells a stranger nothing about other logs, and lets it renew none", async () => {
+    await put("secret", { ttl_s: 100 });
+    await append("secret", "0", "1");
+    await post("logs/secret/trim", { before: 1 });
+    await put("gone", { public: true });
+    await put("heir", { fork: { source: "gone" } });
+    await remove("gone");
+    api.nodes.asked.length = 0;
+    const shown = ({ status, text, headers }: Answered) => [status, text, [...headers]];
+    const usual = await new Harness({ ...vars, PUBLIC_LOGS: "off" }).send("GET", "/v1/logs/a/records");
+    for (const log of ["logs/secret", "logs/gone", "logs/none", "clusters/none/logs/a"])
+      for (const query of ["", "from=0", "from=9", "from=2&wait=9000"])
+        expect(shown(await get(`${log}/records?${query}`))).toEqual(shown(usual));
+    for (const live of ["", "&live=sse", "&live=long-poll"])
+      expect((await get(`stream/secret?offset=${formatOffset(9)}${live}`)).json).toEqual(usual.json);
+    expect(api.nodes.asked.filter(({ request }) => request.kind !== "query")).toEqual([]);
+  });
+});
+
+test("a site's own login lets those it does not know read public logs", async () => {
+  await put("a", { public: true });
+  await put("b", {});
+  const site = api.within("/log", { authorize: () => null });
+  site.execution = api.execution;
+  await get("logs/a/records");
+  expect(
+    await readsDuring(async () =>
+      expect((await site.send("GET", "/log/v1/logs/a/records")).status).toBe(200),
+    ),
+  ).toEqual([]);
+  expect((await site.send("GET", "/log/v1/logs/b/records")).status).toBe(401);
+});
+
+test("only a token that may read a log can make it public, and only if the operator allows it", async () => {
+  const headers = await signed({ actions: ["admin"] });
+  expect((await put("a", { public: true }, headers)).status).toBe(403);
+  const { contentType: _, ...settings } = plainSettings;
+  const open = { earliest: 0, closed: false, closedBy: null, fencingToken: null, writerSeq: null };
+  const state = { ...settings, ...open, isPublic: true };
+  const step = { kind: "finish", tail: 0, state, timestamp: 0, producer: null, deleted: false };
+  const body = new Uint8Array(pack([{ kind: "restore", name: "a", from: "file", step }]));
+  expect((await api.send("POST", "/v1/clusters/main/restore", { headers, body })).status).toBe(403);
+  begin(new Harness({ ...vars, PUBLIC_LOGS: "off" }));
+  expect((await put("a", { public: true })).json.detail).toContain("PUBLIC_LOGS");
+  expect((await get("logs/a/records")).status).toBe(401);
+  expect(api.nodes.asked).toEqual([]);
+});
+
+test("strangers have one tenant's share of the Worker, whatever names they try", async () => {
+  const answers = await Promise.all(Array.from({ length: 700 }, (_, at) => get(`logs/guess-${at}/records`)));
+  expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([401]));
+  expect(api.slept.length).toBeGreaterThan(0);
+});
