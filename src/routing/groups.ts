@@ -75,7 +75,10 @@ export class Groups {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
     const send = (at: Call, { group }: Holder) => this.#router.command(at, group, command);
-    return this.#follow(call, cluster, command.name, send, canRepeat(command));
+    const circle = refused(
+      command.kind === "create" || command.kind === "restore" ? "name-taken" : "log-not-found",
+    );
+    return this.#follow(call, cluster, command.name, send, () => circle, canRepeat(command));
   }
 
   /** Asks a node of the log's group. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
@@ -86,10 +89,12 @@ export class Groups {
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
     let asked: Holder | undefined;
-    const answer = await this.#follow(call, cluster, name, (at, holder) => {
+    const send = (at: Call, holder: Holder) => {
       asked = holder;
       return this.#router.query(at, holder.group, build);
-    });
+    };
+    const inCircle = (last: QueryAnswer): QueryAnswer => ({ ...last, result: { kind: "log-not-found" } });
+    const answer = await this.#follow<QueryAnswer>(call, cluster, name, send, inCircle);
     const { kind }: QueryResult = answer.result;
     if (kind === "log-not-found" && this.#mayLackAlias(cluster, build()))
       return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
@@ -101,15 +106,22 @@ export class Groups {
     return consistency === "local" && minIndex > 0 && this.#roster.hasSeveral(cluster);
   }
 
-  /** Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`. */
+  /**
+   * Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`.
+   *
+   * After a forced recovery during a split, each half may say that the other one has the name (decision 25). Then no group has a log
+   * of that name, and none can make one. `inCircle` gives the answer for that.
+   */
   async #follow<A extends Outcome | QueryAnswer>(
     first: Call,
     cluster: Cluster,
     name: string,
     send: (call: Call, holder: Holder) => Promise<A>,
+    inCircle: (last: A) => A,
     isRepeatable = false,
   ): Promise<A> {
     let call = first;
+    const followed = new Set<number>();
     for (let hops = 0; hops < hopsMax; hops += 1) {
       const holder = this.holder(cluster, name);
       const { group, alias } = holder;
@@ -118,8 +130,12 @@ export class Groups {
         const answer = await send(at, holder);
         const slot = aliasIn(answer);
         if (slot === null) return answer;
+        if (followed.has(slot)) return inCircle(answer);
+        followed.add(slot);
         this.learn(cluster, name, slot);
       } catch (error) {
+        // The alias may be forgotten meanwhile. Then the same way begins again, which is no circle.
+        followed.clear();
         // The group that refused has named its splits. A new isolate also learns so how many groups there are.
         if (isProblem(error, "moved")) continue;
         if (isProblem(error, "no-leader") && group.isSplitOff) await this.#askOrigin(call, group);
@@ -129,7 +145,7 @@ export class Groups {
         call = { ...call, mayHaveHappened: true };
       }
     }
-    throw new Error(`the aliases of ${name} lead in a circle`);
+    throw new Error(`no group has answered for ${name} after ${hopsMax} calls`);
   }
 
   /**
@@ -162,7 +178,7 @@ export class Groups {
     // A fork always asks the group of its name, so that it writes an alias again that a forced recovery has lost.
     this.#aliases.delete(keyOf(cluster, name));
     for (let known: readonly Cluster[] | null = null, slot = 0; ; ) {
-      const outcome = await this.#follow(call, cluster, name, send, true);
+      const outcome = await this.#follow(call, cluster, name, send, () => refused("name-taken"), true);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#roster.hasSeveral(cluster))
         return outcome;
       // If the groups are still the same after an attempt, no split has come between the name and its source.
@@ -212,7 +228,7 @@ const requestOf = <Q extends Query>(query: Q, consistency: QueryRequest["consist
   minIndex: toIndex(0),
 });
 
-const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Refused => ({
+const refused = (reason: "log-not-found" | "name-taken" | "source-gone" | "source-not-found"): Refused => ({
   kind: "refused",
   refusal: { reason },
 });

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { ALIASES_LOG } from "../../src/log/limits.ts";
+import { pack } from "../../src/log/packed.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
@@ -346,4 +347,31 @@ describe("a tenant", () => {
     expect((await recover(id)).status).toBe(200);
     expectLimit(`${group}/3`, 7);
   });
+});
+
+test("a name that leads in a circle after a recovery has no log, and a new log of that name gets a clear problem", async () => {
+  await put(otherHigh);
+  for (const node of newNodes) nodes.down.add(node);
+  nodes.fleet.ask("main/1", { kind: "split" });
+  nodes.fleet.pass(200);
+  // Node 3 knows the plan, but not that the name has then passed to the lower half.
+  nodes.down.add("main/3");
+  await api.send("DELETE", `/v1/logs/${otherHigh}`);
+  expect((await fork(otherHigh, low)).status).toBe(201);
+  nodes.down.clear();
+  nodes.fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
+  nodes.fleet.until(() => nodes.stepAt("main/1") === "clearing");
+  nodes.fleet.passes = (from, to) => !nodes.down.has(from) && !nodes.down.has(to);
+  nodes.loseMajority();
+  await recover();
+  nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
+  expect(await api.read(otherHigh)).toMatchObject(problem(404, "log-not-found"));
+  expect(await api.appendRecords(otherHigh, { data: "x" })).toMatchObject(problem(404, "log-not-found"));
+  expect(await put(otherHigh)).toMatchObject(problem(409, "name-taken"));
+  expect(await fork(otherHigh, low)).toMatchObject(problem(409, "name-taken"));
+  const step = { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
+  const body = new Uint8Array(pack([{ kind: "restore", name: otherHigh, from: "file", step }]));
+  expect(await api.send("POST", "/v1/clusters/main/restore", { body })).toMatchObject(
+    problem(409, "name-taken"),
+  );
 });
