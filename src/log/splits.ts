@@ -9,8 +9,9 @@ import type { Document } from "./view.ts";
  * - `planned`: the nodes of the new group copy the old group's rows.
  * - `split`: from this entry on, the slots belong to the new group.
  * - `released`: the new group needs no more rows of the old one.
- * - `cleared`: this group has deleted the logs of the other one. Each of the two groups writes this step for itself.
- * - `cancelled`: the new group never serves, and its name is not used again.
+ * - `cleared`: this group has deleted the logs of the other one. Each of the two groups writes this step for itself: the old one once
+ *   all its members hold `released`, and the new one after that. From then on the split can't be cancelled.
+ * - `cancelled`: the old group keeps the slots, and the new group's name is not used again. If the new group runs, it copies this step.
  */
 export type Step = "planned" | "split" | "released" | "cleared" | "cancelled";
 
@@ -28,6 +29,11 @@ export interface Cut {
 export interface Split extends Cut {
   /** The old group's last forced recovery at the time of the plan: see `Configuration`. */
   readonly recoveryTerm: number;
+  /** The old group, and the nodes by which the new group can find it: its first nodes, and its voters at the time of the plan. */
+  readonly origin: {
+    readonly group: string;
+    readonly nodes: readonly { readonly id: NodeId; readonly region: string }[];
+  };
   /** The first leader of the new group. Null before the step `split`. */
   readonly leader: NodeId | null;
   /** The index of each step. `NEVER`: the log does not have it. */
@@ -46,8 +52,11 @@ export const STEP_PREFIX = "g:";
 export const stepKey = (at: number, step: Step): string => `${STEP_PREFIX}${at}:${step}`;
 
 /** The value of the step `planned`. */
-export const encodePlan = (regions: readonly string[], recoveryTerm: number): Uint8Array =>
-  pack([regions, recoveryTerm]);
+export const encodePlan = (
+  regions: readonly string[],
+  recoveryTerm: number,
+  { group, nodes }: Split["origin"],
+): Uint8Array => pack([regions, recoveryTerm, group, nodes.map(({ id, region }) => [id, region])]);
 
 /** The value of a later step. Only `split` names a leader. */
 export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
@@ -65,10 +74,13 @@ export function splitsIn(documents: readonly Document[]): readonly Split[] {
   return [...splits.values()];
 }
 
-function planOf(at: number, [regions, recoveryTerm]: readonly unknown[]): Split {
+function planOf(at: number, [regions, recoveryTerm, group, known]: readonly unknown[]): Split {
   const steps = { planned: NEVER, split: NEVER, released: NEVER, cleared: NEVER, cancelled: NEVER };
   const plan = { at, regions: toList(regions).map(toText), recoveryTerm: toNatural(recoveryTerm) };
-  return { ...plan, leader: null, steps, timestamp: 0 };
+  const nodes = toList(known)
+    .map((node) => toList(node))
+    .map(([id, region]) => ({ id: toNatural(id), region: toText(region) }));
+  return { ...plan, origin: { group: toText(group), nodes }, leader: null, steps, timestamp: 0 };
 }
 
 /** Whether the data of an entry may be a step. Only documents are decoded, because every written entry is checked. */

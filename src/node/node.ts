@@ -167,6 +167,7 @@ export class Node {
       const born = member && {
         members: membersOf(committedConfiguration(member.raft.state)),
         hasCommitted: member.raft.state.commitIndex > member.splits.bornAt,
+        cuts: member.splits.cuts,
       };
       answer({ kind: "found", state, upTo, ...born });
     };

@@ -452,6 +452,8 @@ export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly leader: NodeId | null;
   /** The split is cancelled or released, or there is none. Or the node begins too late to be born. */
   readonly isOver: boolean;
+  /** The old group has the step `cleared`, so it can never take the slots back. */
+  readonly isCleared?: true;
   /** The last forced recovery that the node knows: see `Configuration`. */
   readonly recoveryTerm: number;
 }

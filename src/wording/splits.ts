@@ -41,7 +41,8 @@ export function stuckText(split: GroupSplit): string | null {
   const todo = {
     copying: "If it does not end, give it up: `timberline groups cancel`.",
     founding: `Until it ends, the old group frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --group ${into}\`.`,
-    clearing: "Look for errors in the Worker's log, in Cloudflare's dashboard.",
+    clearing:
+      "It needs all members of the old group. If they answer, look for errors in the Worker's log, in Cloudflare's dashboard.",
   }[step];
   return `It serves, but the split into group ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)} ${todo}`;
 }

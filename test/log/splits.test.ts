@@ -16,7 +16,8 @@ import { toIndex } from "../../src/raft/types.ts";
 import { madeLog } from "../storage/fixture.ts";
 
 const regions = ["weur", "enam", "apac"];
-const plan = encodePlan(regions, 1.7e12);
+const origin = { group: "main", nodes: [{ id: 4, region: "weur" }] };
+const plan = encodePlan(regions, 1.7e12, origin);
 const none = { planned: NEVER, split: NEVER, released: NEVER, cleared: NEVER, cancelled: NEVER };
 
 function stepAt(index: number, at: number, step: Step, value = encodeStep()): Document {
@@ -32,7 +33,7 @@ describe("the documents of steps", () => {
       stepAt(7, 0x8000, "released"),
       stepAt(5, 0x8000, "split", encodeStep(2)),
     ];
-    const planned = { regions, recoveryTerm: 1.7e12 };
+    const planned = { regions, recoveryTerm: 1.7e12, origin };
     const steps = { ...none, planned: 3, split: 5, released: 7, cleared: 8 };
     expect(splitsIn(documents)).toEqual([
       { ...planned, at: 0x8000, leader: 2, timestamp: 800, steps },

@@ -1,9 +1,12 @@
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { createCommand } from "../../src/log/state.ts";
+import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
-import type { Fleet } from "./fleet.ts";
+import { Fleet } from "./fleet.ts";
+import { MemoryBucket } from "./memory-bucket.ts";
 import {
   batch,
   cuts,
@@ -182,6 +185,90 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     fleet.until(() => stepOf(fleet, "main/3") === undefined);
     const query = { kind: "rows", after: index, bytesMax: 1, countMax: 1 } as const;
     expect(fleet.node("main/3").replica?.result(query, index)).toMatchObject({ slots: { until: 0x8000 } });
+  });
+});
+
+describe("a new group that an operator may still give up", () => {
+  const cancel: Request = { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } };
+  const trim = doing({ kind: "trim", name: high, before: toSeq(6) });
+  const sleeps = (fleet: Fleet, node: string): boolean => fleet.node(node).status()?.asleep === true;
+  let bucket: MemoryBucket;
+  let fleet: Fleet;
+  let volumes: readonly string[];
+
+  /** Only calls within the new group pass, and calls between it and these nodes. */
+  function reachOnly(...nodes: readonly string[]): void {
+    fleet.passes = (...ends) => ends.every((node) => node.includes("~") || nodes.includes(node));
+  }
+
+  function giveUp(): void {
+    reachOnly();
+    fleet.pass(3_000);
+    fleet.ask("main/3", { kind: "recover", lost: [1, 2] });
+    expect(fleet.ask("main/3", cancel)).toMatchObject({ kind: "split" });
+  }
+
+  // Nodes 1 and 2 release the new group, and node 3 knows only the plan.
+  beforeEach(() => {
+    vi.spyOn(console, "error").mockReturnValue();
+    bucket = new MemoryBucket();
+    const archive = { ...options.archive, rule: { afterBytes: 0, afterAgeMs: null } };
+    fleet = new Fleet({ ...options, archive }, bucket);
+    fleet.ask("main/1", doing(createCommand(high)));
+    for (let count = 0; count < 6; count += 1) {
+      fleet.ask("main/1", doing(appendTo(high, { bytes: 60 })));
+      fleet.pass(110);
+    }
+    splitWithout(fleet, ["main/3"]);
+    fleet.until(() => stepOf(fleet) === "clearing");
+    volumes = [...bucket.objects.keys()];
+    expect(volumes).not.toEqual([]);
+  });
+  afterEach(() => void vi.restoreAllMocks());
+
+  test("serves and sleeps, but removes no volume and does not split until all old members hold the release", () => {
+    expect(fleet.ask("main~8/1", trim)).toMatchObject({ outcome: { kind: "altered" } });
+    fleet.until(() => sleeps(fleet, "main~8/1"));
+    expect(fleet.ask("main~8/1", { kind: "split" })).toMatchObject({ reason: "split-under-way" });
+    expect([...bucket.objects.keys()]).toEqual(volumes);
+    fleet.passes = () => true;
+    fleet.until(() => sleeps(fleet, "main/1"));
+    fleet.ask("main~8/1", described(high));
+    fleet.until(() => bucket.objects.size === 0);
+    expect([stepOf(fleet, "main~8/1"), sleeps(fleet, "main/1")]).toEqual([undefined, true]);
+  });
+
+  test("removes no volume after it was given up, and stops for good once it reaches the old group", () => {
+    giveUp();
+    fleet.until(() => sleeps(fleet, "main~8/1"));
+    fleet.ask("main~8/1", trim);
+    fleet.pass(3_000);
+    reachOnly("main/3");
+    fleet.ask("main~8/1", described(high));
+    fleet.until(() => sleeps(fleet, "main~8/1"));
+    reachOnly();
+    for (const node of newNodes) fleet.restart(node);
+    for (const node of newNodes)
+      expect(fleet.ask(node, batch(high, 0))).toMatchObject({
+        reason: "moved",
+        cuts: [{ isCancelled: true }],
+      });
+    expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining([...volumes]));
+  });
+
+  test("is not released if it has stopped, even if the old group has forgotten that it gave it up", () => {
+    reachOnly();
+    fleet.pass(3_000);
+    fleet.ask("main/3", { kind: "recover", lost: [1, 2] });
+    const host = fleet.host("main~8/1");
+    const forgotten = cuts.map((cut) => ({ ...cut, isCancelled: true }) as const);
+    host.ask = (...[, , , answer]) =>
+      answer({ kind: "failure", reason: "not-leader", leader: null, cuts: forgotten });
+    fleet.ask("main~8/1", batch(high, 0));
+    fleet.pass(1_000);
+    reachOnly("main/3");
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    expect(fleet.ask("main/3", batch(high, 0))).toMatchObject({ outcome: { start: 6 } });
   });
 });
 

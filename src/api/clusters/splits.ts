@@ -35,14 +35,16 @@ export const splitGroup = route({
 const pollMs = 500;
 
 /**
- * Wakes a group, and waits for its clearing for at most half of the time. A group is born asleep, and clears a moment later.
- * Until then it would refuse to split.
+ * Wakes a group, and waits for its clearing for at most half of the time. A new group clears after the old one, and only
+ * while it is awake. Until then it would refuse to split.
  */
 async function finishClearing(at: Visit): Promise<void> {
   const early = { ...at, call: { ...at.call, deadline: at.call.deadline - leftMs(at) / 2 } };
-  await askGroup(at, { kind: "ends", names: [] }, newest);
-  while (leftMs(early) > 0 && (await surveyGroup(early)).leader?.split?.step === "clearing")
+  for (;;) {
+    await askGroup(at, { kind: "ends", names: [] }, newest);
+    if (leftMs(early) <= 0 || (await surveyGroup(early)).leader?.split?.step !== "clearing") return;
     await at.api.world.sleep(pollMs);
+  }
 }
 
 /** `DELETE …/clusters/{cluster}/groups/{group}/splits/{into}`. */
@@ -67,7 +69,8 @@ export const cancelSplit = route({
 });
 
 const refusals: Readonly<Record<SplitRefusal, string>> = {
-  "split-under-way": "The group's last split is not complete yet.",
+  "split-under-way":
+    "The group's last split is not complete yet, in this group or in the one that it came from.",
   "too-many-groups": `The group is as small as a group can be: a cluster has at most ${groupsMax} equal ones.`,
   "change-under-way": "The members of the group are changing.",
   "members-silent":
@@ -126,7 +129,7 @@ export function growthOf({ leader, statuses, configuration }: Survey): z.infer<t
     statuses.find(({ split, identity }) => split && configuration && isMember(configuration, identity.id));
   if (teller === undefined) return {};
   const { overload, clock, asleep } = teller;
-  // A new group is born asleep, and its alarm wakes it to clear. Nothing is under way meanwhile.
+  // A new group that sleeps clears when it next wakes. Nothing is under way meanwhile.
   const split = asleep && teller.split?.step === "clearing" ? undefined : teller.split;
   return {
     ...(split && {

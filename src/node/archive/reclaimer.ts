@@ -120,15 +120,14 @@ export class Reclaimer {
 
   /**
    * The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. Or the group
-   * has committed nothing since it was split off: then a forced recovery of the old group can still cancel it.
+   * was split off and has not cleared: then the old group may still take the logs back, and needs their volumes.
    */
   #heldByAll(): Index | null {
     const { role, commitIndex, snapshot } = this.#parts.raft.state;
     if (role.name !== "leader") return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
-    const { bornAt } = this.#parts.splits;
-    return index < snapshot.index || (bornAt > 0 && index <= bornAt) ? null : index;
+    return index < Math.max(snapshot.index, this.#parts.splits.own?.steps.cleared ?? 0) ? null : index;
   }
 
   #pause(): void {

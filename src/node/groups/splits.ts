@@ -75,7 +75,8 @@ export class Splits {
   /** The slots of the group after the entry at `index`. The slots of a split in doubt are left out. */
   slotsAt(index: Index): Slots {
     let slots = this.#first;
-    if (this.isDamaged) return { ...slots, until: slots.from };
+    if (this.isDamaged || (this.own?.steps.cancelled ?? NEVER) <= index)
+      return { ...slots, until: slots.from };
     for (const split of this.all) {
       const isGone =
         (split.steps.split <= index || this.isInDoubt(split, index)) && split.steps.cancelled > index;
@@ -109,13 +110,19 @@ export class Splits {
   /** The split after which this group still holds logs of the other group, and may delete them. */
   get uncleared(): Split | null {
     const isDue = ({ at, steps }: Split): boolean =>
-      steps.cleared === NEVER && (at === this.#first.from || steps.released !== NEVER);
+      Math.min(steps.cleared, steps.cancelled) === NEVER &&
+      (at === this.#first.from || steps.released !== NEVER);
     return this.all.find(isDue) ?? null;
+  }
+
+  /** The split by which this group began, if it was split off. */
+  get own(): Split | undefined {
+    return this.all.find(({ at }) => at === this.#first.from);
   }
 
   /** The entry with which this group began, if it was split off; else 0. */
   get bornAt(): Index {
-    const own = this.all.find(({ at }) => at === this.#first.from);
+    const { own } = this;
     return toIndex(own === undefined ? 0 : own.steps.split + 1);
   }
 
@@ -157,6 +164,8 @@ export class Splits {
     const { recoveryTerm } = this.#raft.state.configuration;
     const split = this.openAt(upTo);
     const nothing = { kind: "pulled", recoveryTerm, entries: [], upTo: after, leader: null } as const;
+    if (this.all.some((one) => one.at === at && one.steps.cleared !== NEVER))
+      return { ...nothing, isOver: true, isCleared: true };
     if (split?.at !== at) return { ...nothing, isOver: true };
     // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
     if (after === 0 && split.steps.split <= upTo) return { ...nothing, isOver: true };

@@ -8,10 +8,14 @@ import type { Command, LogEntry } from "../../log/types.ts";
 import { bootstrapIdentity, type Identity, isJoint, votersIn } from "../../raft/configuration.ts";
 import type { Leader } from "../../raft/state.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { FoundAnswer, FoundRequest, SplitRefusal } from "../../transport/protocol.ts";
+import type { Answer, FoundAnswer, FoundRequest, SplitRefusal } from "../../transport/protocol.ts";
 import type { SplitStatus } from "../../transport/status.ts";
 import type { NodeParts } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
+import { Inquiry } from "./inquiry.ts";
+
+/** For how many election timeouts after the step `split` a new group stays awake to hear that the old one has cleared. */
+const patienceTimeouts = 10;
 
 /** The most logs that one step of the clearing looks at. */
 const clearedMax = 100;
@@ -28,7 +32,7 @@ interface Contact {
   readonly id: NodeId;
   isCalling: boolean;
   /** Its last answer. Null: the last call got none. Undefined: no call has ended yet. */
-  answer?: FoundAnswer | null;
+  answer?: (FoundAnswer & Pick<Answer, "cuts">) | null;
   /** When the last call began that the node answered with all rows up to that call. */
   readyAt: number;
   /** The most rows that it has reported, and when it first reported them. */
@@ -43,6 +47,7 @@ interface Contact {
 export class Splitter {
   readonly #parts: SplitterParts;
   readonly #options: NodeOptions;
+  readonly #inquiry: Inquiry;
   /** The term, the split and the step that the fields below are for. */
   #task = "";
   #contacts: readonly Contact[] = [];
@@ -54,12 +59,22 @@ export class Splitter {
   constructor(parts: SplitterParts, options: NodeOptions) {
     this.#parts = parts;
     this.#options = options;
+    this.#inquiry = new Inquiry(parts);
   }
 
   /** Whether a split is under way, or may be, so that the group must stay awake. */
   get isBusy(): boolean {
-    const { splits } = this.#parts;
-    return splits.isDamaged || (this.#open ?? splits.uncleared) !== null;
+    const { splits, host } = this.#parts;
+    const split = this.#open ?? splits.uncleared;
+    if (split === null) return splits.isDamaged;
+    const patienceMs = patienceTimeouts * this.#options.electionTimeoutMs;
+    return split !== this.#unsettled || Math.abs(host.now() - split.timestamp) < patienceMs;
+  }
+
+  /** The split by which this group began, while the group does not know how it has ended. */
+  get #unsettled(): Split | null {
+    const { uncleared, own } = this.#parts.splits;
+    return uncleared === own && this.#inquiry.end === null ? own : null;
   }
 
   /** The split that is under way, as this node knows it. Only a leader knows which nodes the split waits for. */
@@ -99,7 +114,7 @@ export class Splitter {
     const { raft, splits } = this.#parts;
     const { role, lastIndex, configuration } = raft.state;
     if (role.name !== "leader") return "not-leader";
-    if (this.isBusy) return "split-under-way";
+    if (this.isBusy || this.#unsettled !== null) return "split-under-way";
     const slots = splits.slotsAt(lastIndex);
     if (!maySplit(slots, groupsMax)) return "too-many-groups";
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
@@ -109,9 +124,12 @@ export class Splitter {
     while (splits.all.some((split) => split.at === at)) at += 1;
     if (at >= slots.until) return "too-many-groups";
     const regions = configuration.voters.map((id) => configuration.regions[id] ?? "");
+    const { cluster: group, regions: firstRegions } = this.#parts.identity;
+    const first = firstRegions.map((region, place) => ({ id: place + 1, region }));
+    const nodes = [...first, ...votersIn(configuration).filter(({ id }) => id > first.length)];
     const isTaken =
       this.#carryOut(createCommand(GROUPS_LOG)) &&
-      this.#write(at, "planned", encodePlan(regions, configuration.recoveryTerm));
+      this.#write(at, "planned", encodePlan(regions, configuration.recoveryTerm, { group, nodes }));
     return isTaken ? at : "not-leader";
   }
 
@@ -136,15 +154,18 @@ export class Splitter {
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#parts;
     const { role, sleepMark, commitIndex } = raft.state;
+    const unsettled = this.#unsettled;
+    if (unsettled !== null) this.#inquiry.review(unsettled, isAlarm);
     // A group that was born asleep has logs to clear. Its alarm wakes it for that.
     if (role.name !== "leader" || (sleepMark !== null && !isAlarm) || !this.isBusy) return;
     raft.wake(now());
-    if (sleepMark !== null) return;
+    if (sleepMark !== null || unsettled !== null) return;
     const split = this.#open ?? splits.uncleared;
     const lastStep = Math.max(...Object.values(split?.steps ?? {}).filter((index) => index !== NEVER));
     if (split === null || commitIndex < Math.max(lastStep, role.termStart)) return;
     const isNew = this.#begin(split);
-    if (split !== this.#open) this.#clear(split);
+    if (split === splits.own && this.#inquiry.end === "cancelled") this.#write(split.at, "cancelled");
+    else if (split !== this.#open) this.#clear(split, role);
     else if (!this.#advance(split, role) && (isAlarm || isNew))
       for (const contact of this.#contacts) this.#call(split, contact);
   }
@@ -181,6 +202,9 @@ export class Splitter {
     const isSplit = split.steps.split !== NEVER;
     if (this.#parts.splits.isInDoubt(split)) {
       if (contacts.some(({ answer }) => answer === undefined)) return null;
+      // A second recovery has lost the cancellation, and the new group has stopped for it.
+      const cuts = contacts.flatMap(({ answer }) => answer?.cuts ?? []);
+      if (cuts.some(({ at, isCancelled }) => at === split.at && isCancelled)) return "cancelled";
       // One born node is not enough: the others give up, and could leave the new group unable to serve. But if it has committed
       // anything, it may hold acknowledged records. Then the others only seem unborn, because they have lost their storage.
       const canServe = contacts.filter((contact) => this.#isFounded(contact)).length > half;
@@ -262,7 +286,7 @@ export class Splitter {
    * Deletes some logs of the other group. Compaction then removes their rows. The row of each deletion stays, and leads requests for
    * its name to the log's slot.
    */
-  #clear({ at }: Split): void {
+  #clear({ at, steps }: Split, { peers }: Leader): void {
     const { raft, storage, splits, host, enter, propose } = this.#parts;
     const { lastIndex: upTo, commitIndex } = raft.state;
     if (commitIndex < this.#clearedIndex) return;
@@ -272,8 +296,12 @@ export class Splitter {
       if (!holds(slots, head.life) && !propose(deletion({ ...head, view, now: host.now() }))) return;
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;
     this.#clearedIndex = raft.state.lastIndex;
-    if (names.length < clearedMax) this.#write(at, "cleared");
-    else if (this.#clearedIndex === commitIndex) host.after(0, () => enter(() => {}));
+    // The new group relies on the old group's step `cleared`. So no forced recovery may lose the release after it.
+    const mayBeLost =
+      steps.released !== NEVER && [...peers.values()].some((peer) => peer.matchIndex < steps.released);
+    if (names.length < clearedMax && !mayBeLost) this.#write(at, "cleared");
+    if (names.length === clearedMax && this.#clearedIndex === commitIndex)
+      host.after(0, () => enter(() => {}));
   }
 
   #write(at: number, step: Step, value = encodeStep()): boolean {

@@ -82,6 +82,7 @@ export class Ledger {
   }
 
   slots(index = this.last): Slots {
+    if (this.step(this.from, "cancelled", index) !== null) return { from: this.from, until: this.from };
     const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
     const cuts = keys.filter((key) => key.endsWith(":split")).map((key) => Number(key.split(":")[1]));
     const own = cuts.filter((at) => at > this.from && this.step(at, "cancelled", index) === null);

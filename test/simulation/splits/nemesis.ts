@@ -56,6 +56,18 @@ export class Nemesis {
     this.#network.onStep = (leader) => {
       if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
     };
+    this.#network.onDoubt = (leader, at) => this.#giveUp(leader, at);
+  }
+
+  /** The operator gives up a new group that is only cut off. */
+  #giveUp(leader: Machine, at: number): void {
+    const group = groupNameAt("main", at);
+    const { oracle } = this.#network;
+    const isServing = oracle.ledgers.some((one) => one.group === group && one.last > one.bornAt);
+    if (!isServing || !this.#world.strikes(0.5, "a new group is given up, and comes back")) return;
+    this.#cut((from, to) => (from.group === group) !== (to.group === group), 20);
+    oracle.abandoned.add(group);
+    this.#world.scheduler.after(this.#world.timeoutMs, () => this.#operator.cancel(leader, at, true));
   }
 
   /** A leader has just written a step, or has learned of one. */

@@ -18,6 +18,8 @@ export class Network implements Wire {
   readonly barriers = new Set<Barrier>();
   /** Called when the split of a leader has come to another step, before the leader's messages leave. */
   onStep: (leader: Machine) => void = () => {};
+  /** Called when a node begins to lead, and its split at a slot is in doubt. */
+  onDoubt: (leader: Machine, at: number) => void = () => {};
   readonly #world: SplitWorld;
   readonly #machines = new Map<string, Machine>();
 
@@ -42,6 +44,8 @@ export class Network implements Wire {
     this.oracle.stepped(machine, node, before);
     const { role, split } = machine.status ?? {};
     if (role === "leader" && split !== undefined && split.step !== before?.split?.step) this.onStep(machine);
+    if (role === "leader" && before?.role !== role && split?.step === "in-doubt")
+      this.onDoubt(machine, split.at);
   }
 
   send(from: Machine, id: NodeId, messages: readonly Message[], failed: () => void): void {

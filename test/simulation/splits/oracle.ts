@@ -68,6 +68,9 @@ export class Oracle {
       const ledger = this.#ledgerOf(machine);
       if (ledger === null) return;
       checkAnswer(machine.name, request, answer, readable, ledger);
+      // A group that was given up answers until it hears of that.
+      const asked = request.kind === "command" ? request.command : request.kind === "query" && request.query;
+      if (ledger.isCancelled && asked && "name" in asked) this.harmed.add(asked.name);
       if (request.kind !== "query" || request.consistency === "local" || answer.kind !== "result") return;
       const isRewound = before?.recoveryTerm !== ledger.configuration.recoveryTerm;
       require(isRewound || answer.index >= last, "fresh reads", () =>
@@ -151,6 +154,8 @@ export class Oracle {
     let shared = Math.min(ledger.last, index - 1);
     while (differs(shared)) shared -= 1;
     for (const entry of ledger.entries.values()) if (entry.index > shared) this.#harm(ledger, entry);
+    if (ledger.slots().until < ledger.slots(shared).until)
+      this.#world.marks.count("reached: a recovery lost the step split");
     ledger.rewind(shared);
     this.#world.marks.count("reached: a majority was given up");
     while (ledger.last < index) {
@@ -171,12 +176,19 @@ export class Oracle {
 
   #commit(ledger: Ledger, entry: Entry): void {
     const { group } = ledger;
-    require(!ledger.isCancelled, "one owner", () => `${group} commits, although it is cancelled`);
+    require(!ledger.isCancelled || this.abandoned.has(group), "one owner", () =>
+      `${group} commits, although it is cancelled`);
     const logged = toLogEntry(entry);
     const before = logged && ledger.version(ledger.nameIn(logged));
     const version = ledger.add(entry);
     this.#world.say(() => `${group} commits ${entry.index}: ${describe(entry, logged, version)}`);
     if (logged === null || version === null) return;
+    if (ledger.isCancelled) {
+      this.#harm(ledger, entry);
+      if (ledger.step(ledger.from, "cancelled") === entry.index)
+        this.#world.marks.count("reached: a group that was given up has stopped");
+      return;
+    }
     if (logged.kind === "document" && version.name === GROUPS_LOG) this.#stepped(ledger, logged.key);
     if (logged.kind === "document" && version.name === ALIASES_LOG) {
       require(this.#owner(slotOf(logged.key)) === ledger, "one owner", () =>
@@ -252,6 +264,8 @@ export class Oracle {
     }
     if (heir === undefined) return;
     if (step === "cancelled") {
+      require(heir.step(at, "cleared") === null, "rows stay", () =>
+        `${group} is cancelled after it has cleared`);
       const hasCommitted = heir.last > heir.bornAt;
       require(!hasCommitted || this.abandoned.has(group), "one owner", () =>
         `${group} is cancelled after it has committed`);

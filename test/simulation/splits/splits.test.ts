@@ -3,11 +3,11 @@ import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
 /**
- * Seed 450 finds it if a split in doubt is released with one born node. Seeds 3553 and 3556 once found that the node of a cancelled
- * split pulled for ever, because all members that it knew were replaced. In seed 4206 a forced recovery commits the step `split`.
- * In seed 191 all nodes of a new group lose their storage, and in seed 239 a step is damaged.
+ * In seed 53 a forced recovery loses the step `split`. In seed 92 it does too, and the new group is given up, comes back and stops. In
+ * seed 127 all nodes of a new group lose their storage. Seed 461 finds it if a split in doubt is released with one born node, and in
+ * seed 467 a step is damaged.
  */
-const seeds = [2, 191, 239, 450, 3553, 3556, 4206];
+const seeds = [2, 53, 92, 127, 461, 467];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const marks: string[] = [];

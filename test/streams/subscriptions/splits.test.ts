@@ -123,7 +123,7 @@ test("a record from just before the split wakes, although the old leader dies be
   nodes.beginSplit();
   nodes.fleet.until(() => nodes.fleet.node("main/2").status()?.cuts?.length === 1);
   nodes.down.add("main/1");
-  nodes.fleet.until(() => nodes.stepAt("main/2") === undefined);
+  nodes.fleet.until(() => nodes.stepAt("main/2") === "clearing");
   await expectWake(high);
 });
 
