@@ -1,6 +1,7 @@
 import type { LogRecord } from "../client/codec.ts";
 import { isProblem } from "../client/errors.ts";
 import type { Log } from "../client/log.ts";
+import type { LogDescription } from "../client/log-description.ts";
 import { type Duration, toMs } from "../client/options.ts";
 import type { Producer } from "../client/producer.ts";
 
@@ -45,7 +46,7 @@ export class Answer {
   }
 
   /** Null: the answer never began, or has expired. */
-  state(): Promise<{ readonly closed: boolean; readonly tail: number } | null> {
+  state(): Promise<LogDescription | null> {
     return unlessMissing(this.log.describe());
   }
 
@@ -172,6 +173,11 @@ async function endWith(log: Log, json: object, expectedSeq?: number): Promise<vo
   await log.append({ json }, { close: true, expectedSeq }).catch((error: unknown) => {
     if (!isProblem(error, "log-closed")) throw error;
   });
+}
+
+/** Creates a log, and returns the number of its first record. That is not 0 if an earlier log with this name has expired. */
+export async function firstSeqOf(log: Log, settings: Answer["settings"]): Promise<number> {
+  return (await log.create(settings)).earliest;
 }
 
 /** Appends a record only as number `seq`. False: another caller was first. Unlike `created`, this also holds after a retry. */

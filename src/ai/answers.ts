@@ -2,7 +2,7 @@ import { randomId } from "../client/appending.ts";
 import { isProblem } from "../client/errors.ts";
 import type { Log } from "../client/log.ts";
 import type { Timberline } from "../client/timberline.ts";
-import { Answer, type AnswerOptions, claim, unlessMissing, type Writer } from "./answer.ts";
+import { Answer, type AnswerOptions, claim, firstSeqOf, unlessMissing, type Writer } from "./answer.ts";
 import { answerHeader, bodyOf, lastLine, placeParameter } from "./events.ts";
 
 /** How a server writes answers. */
@@ -54,9 +54,9 @@ export class Answers {
       const id = randomId();
       const answer = this.#answer(chat, id);
       const [newest] = await Promise.all([this.#newest(chat), answer.log.create(answer.settings)]);
-      if (newest === null) await this.#list(chat).create(answer.settings);
+      const next = newest?.next ?? (await firstSeqOf(this.#list(chat), answer.settings));
       const isBusy = newest !== null && (await this.#answer(chat, newest.id).isRunning());
-      if (isBusy || !(await claim(this.#list(chat), newest?.next ?? 0, id))) {
+      if (isBusy || !(await claim(this.#list(chat), next, id))) {
         // If this fails, the log expires.
         await answer.log.delete().catch(() => {});
         return new Response("Another answer in this chat is still running.", { status: 409 });

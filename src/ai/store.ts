@@ -1,5 +1,5 @@
 import type { Timberline } from "../client/timberline.ts";
-import { Answer, type AnswerOptions, broken, claim, type Writer } from "./answer.ts";
+import { Answer, type AnswerOptions, broken, claim, firstSeqOf, type Writer } from "./answer.ts";
 
 /** Where a store keeps its streams, and how. */
 export interface StoreOptions extends AnswerOptions {
@@ -45,7 +45,7 @@ const doneMessage = "\n\n\nDONE_SENTINEL_hasdfasudfyge374%$%^$EDSATRTYFtydryrte\
 
 /**
  * The package keeps a stream in its writer's memory, and the writer sends it to each viewer. That would cost appends for each
- * viewer, and lose the stream with the writer. So this store poses as the writer's only viewer, and writes one log. It answers the
+ * viewer, and lose the stream with the writer. So this store acts as the writer's only viewer, and writes one log. It answers the
  * real viewers from that log.
  */
 class Store {
@@ -125,8 +125,7 @@ class Store {
 
   async #claim(streamId: string): Promise<boolean> {
     const { log, settings } = this.answer(streamId);
-    await log.create(settings);
-    return claim(log, 0, null);
+    return claim(log, await firstSeqOf(log, settings), null);
   }
 }
 
@@ -149,7 +148,8 @@ async function show(answer: Answer, { send, left }: Viewer, skip: number): Promi
   let last = "";
   let length = 0;
   try {
-    for await (const { json } of answer.follow(0, left.signal)) {
+    const first = (await answer.state())?.earliest ?? 0;
+    for await (const { json } of answer.follow(first, left.signal)) {
       if (typeof json === "string") {
         if (length + json.length > skip) send(json.slice(Math.max(0, skip - length)));
         length += json.length;

@@ -139,12 +139,12 @@ class Viewer {
     this.#lacksAnswer = false;
   }
 
-  /** Sends a request about a shown answer, with the login of the first request. A token in it may need to be renewed. */
+  /** Sends a request about a shown answer, with the login of the first request, if there was one. A token in it may need to be renewed. */
   async #sendAgain(shown: Shown | null, init: RequestInit): Promise<Response> {
     const { headers: given } = this.#options;
     const headers = new Headers(shown?.request.headers);
-    if (typeof given === "function")
-      for (const [name, value] of new Headers(await given())) headers.set(name, value);
+    const fresh = typeof given === "function" ? given() : shown === null ? given : undefined;
+    for (const [name, value] of new Headers(await fresh)) headers.set(name, value);
     const url = this.#url(shown?.place ?? "newest");
     return this.#send(url, { ...shown?.request, headers, ...init });
   }

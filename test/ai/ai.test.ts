@@ -80,6 +80,18 @@ describe("Answers", () => {
     }
   });
 
+  test("a chat whose logs have expired takes a new question, but only one", async () => {
+    const old = await begin("expired");
+    old.model.end();
+    await old.response.text();
+    for (const name of await namesBelow("expired/")) await client.log(name).delete();
+    const model = new FakeModel<string>();
+    const responses = await Promise.all([1, 2].map(() => old.answers.start("expired", model.ask)));
+    expect(responses.map(({ status }) => status).sort()).toEqual([200, 409]);
+    model.end();
+    await Promise.all(responses.map((response) => response.text()));
+  });
+
   test("a silent model's writer shows that it lives, so the chat refuses another question", async () => {
     const { model, response, log } = await begin("thinking", { silence: 400 });
     const other = new FakeModel();
@@ -305,6 +317,20 @@ describe("resumableTransport", () => {
     await model.untilAborted();
   });
 
+  test("a stop has the page's login, even if the page has shown no answer", async () => {
+    const logins: (string | null)[] = [];
+    const transport = resumableTransport(DefaultChatTransport, {
+      api: "http://app.test/chat",
+      headers: { Authorization: "Bearer fixed" },
+      fetch: async (_: unknown, init?: RequestInit) => {
+        logins.push(new Headers(init?.headers).get("Authorization"));
+        return new Response(null, { status: 204 });
+      },
+    });
+    await transport.stop();
+    expect(logins).toEqual(["Bearer fixed"]);
+  });
+
   test("a page that only disconnects leaves the answer running, and its next question replaces it", async () => {
     const { model, send } = connect("next");
     const page = new AbortController();
@@ -374,6 +400,19 @@ describe("resumableStreamStore", () => {
     model.end();
     expect(await Promise.all(streams.map(textOf))).toEqual(["once", "once", "once"]);
     expect(model.signals).toHaveLength(1);
+  });
+
+  test("the id of a stream that has expired can be used again", async () => {
+    for (const text of ["first", "second"]) {
+      const model = new FakeModel<string>();
+      const own = await contextOf().createNewResumableStream("again", () => model.ask(never));
+      const viewer = await contextOf().resumeExistingStream("again");
+      model.say(text);
+      model.end();
+      expect(await Promise.all([own, viewer].map(textOf))).toEqual([text, text]);
+      await expect.poll(() => contextOf().hasExistingStream("again")).toBe("DONE");
+      await client.log("streams/stream-again").delete();
+    }
   });
 
   test("a stream of plain text whose writer is dead ends with nothing added", async () => {
