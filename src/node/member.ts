@@ -304,6 +304,7 @@ export class Member {
   /** Does the chores: at each alarm, and at a leader once more before its cluster sleeps. */
   #doChores(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
+    // The other chores would take all logs for those of another group.
     if (this.splits.isDamaged) return;
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
     for (const worker of this.#archiving) worker.review();
@@ -343,8 +344,9 @@ export class Member {
     // A leader without peers is due when it may sleep. While its work keeps it awake, that time stays in the past.
     const isOverdue = this.#isKeptAwake && role.name === "leader" && role.peers.size === 0;
     const dueAt = isOverdue ? this.now() + options.heartbeatMs : this.raft.wakeAt();
-    for (const at of [dueAt, this.#sweeper.reviewAt])
-      if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
+    // No sweep runs while a step is damaged, so its time would stay in the past too.
+    const sweepAt = this.splits.isDamaged ? null : this.#sweeper.reviewAt;
+    for (const at of [dueAt, sweepAt]) if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
   }
 
   #enter(input: Input): void {

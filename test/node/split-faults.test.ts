@@ -10,6 +10,7 @@ import { MemoryBucket } from "./memory-bucket.ts";
 import {
   batch,
   cuts,
+  damage,
   described,
   doing,
   filled,
@@ -72,18 +73,8 @@ test("an operator can take the upper half back once all new nodes have lost thei
 });
 
 describe("a node with a damaged row of a step", () => {
+  beforeEach(() => void vi.spyOn(console, "error").mockImplementation(() => {}));
   afterEach(() => void vi.restoreAllMocks());
-
-  function damage(fleet: Fleet, node: string, step: string): void {
-    vi.spyOn(console, "error").mockImplementation(() => {});
-    const { database } = fleet.host(node);
-    database.sql.exec(
-      "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE ?",
-      `g:%:${step}`,
-    );
-    database.markDurable(database.written);
-    fleet.restart(node);
-  }
 
   test("serves no log and can't go on alone, but counts for the majority, and is repaired by a peer", () => {
     const fleet = filled();
@@ -113,6 +104,18 @@ describe("a node with a damaged row of a step", () => {
     fleet.until(() => fleet.node("main/1").measures?.repairedRows === 1);
     expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
     expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+  });
+
+  test("sets no alarm in the past if it has no peer that could repair it", () => {
+    const fleet = filled();
+    split(fleet);
+    fleet.ask("main/1", { kind: "members", change: { add: [], remove: [2, 3], expectedIndex: null } });
+    fleet.pass(3_000);
+    damage(fleet, "main/1", "planned");
+    expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ reason: "unreadable" });
+    fleet.pass(3_000);
+    const host = fleet.host("main/1");
+    expect(host.alarmAt).toBeGreaterThan(host.now());
   });
 });
 

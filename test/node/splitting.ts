@@ -55,3 +55,11 @@ export function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
   fleet.until(() => stepOf(fleet) === "founding");
   fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
 }
+
+/** Damages the row of a step at a node, which then starts again. */
+export function damage(fleet: Fleet, node: string, step: string): void {
+  const { database } = fleet.host(node);
+  database.sql.exec("UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE ?", `g:%:${step}`);
+  database.markDurable(database.written);
+  fleet.restart(node);
+}

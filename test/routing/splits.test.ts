@@ -5,6 +5,7 @@ import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
+import { damage } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
 
 const [low = "", otherLow = ""] = namesIn(0);
@@ -234,6 +235,16 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     expect(await dataOf(otherLow)).toEqual([high, "own"]);
     expect(await dataOf(namesIn(0, "a-")[0] ?? "")).toEqual([high]);
   });
+});
+
+test("a forced recovery at a node with a damaged step says that nothing happened", async () => {
+  nodes.split();
+  nodes.loseMajority();
+  nodes.fleet.passes = () => false;
+  damage(nodes.fleet, "main/3", "planned");
+  api = nodes.isolate();
+  expect(await recover()).toMatchObject(problem(503, "unreadable"));
+  expect(nodes.fleet.node("main/3").configuration?.forced).toBeNull();
 });
 
 describe("a forced recovery at a node that was removed", () => {

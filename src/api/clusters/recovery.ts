@@ -59,6 +59,7 @@ export const recoverMember = route({
     "group-not-found",
     "node-not-found",
     "unavailable",
+    "unreadable",
     "recovery-has-leader",
     "recovery-members-differ",
     "recovery-half-snapshot",
@@ -167,6 +168,11 @@ function failureProblem({ cluster, id }: NodeAddress, { reason, limit }: Failure
     case "busy":
     case "too-many-requests":
       return new Problem("too-many-requests", "The node accepts no more requests right now.");
+    case "unreadable":
+      return new Problem(
+        "unreadable",
+        `Node ${id} has a damaged step of a split, so it does not know its logs. Nothing happened. Choose another survivor, or restore a backup.`,
+      );
     default: {
       const detail = "The answer was lost. If the node continues alone, the status shows it as `forced`.";
       return withLimit(new Problem("outcome-unknown", detail), limit);
