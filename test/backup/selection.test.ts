@@ -42,16 +42,12 @@ async function restored(
   return copy;
 }
 
+const range = { kind: "page", until: null, recordsMax: 99, bytesMax: 9_999, waitMs: 0 } as const;
+const fromSnapshot = (name: string) => ({ ...range, name, from: { at: "snapshot" } }) as const;
+
 /** The first byte of each record, by place. */
 function recordsOf(storage: Storage, name: string): unknown {
-  const range = {
-    from: { at: "earliest" },
-    until: null,
-    recordsMax: 99,
-    bytesMax: 9_999,
-    waitMs: 0,
-  } as const;
-  const page = evaluate({ kind: "page", name, ...range }, storage, everything);
+  const page = evaluate({ ...range, name, from: { at: "earliest" } }, storage, everything);
   if (page.kind !== "page") return page.kind;
   const records = page.batches.flatMap(({ start, count, records: bytes }) =>
     decodeRecords(bytes)
@@ -85,6 +81,23 @@ describe("one log of a backup", () => {
     const copy = await restored({}, one("b", "x"));
     expect(recordsOf(copy, "x")).toEqual({ 2: 1, 3: 2, 4: 3, 5: 3 });
     expect(copy.view(everything).life("x")?.state).toMatchObject({ fork: null, start: 2, earliest: 2 });
+  });
+
+  it("does not pass for a whole log if it is the copy of a trimmed fork", async () => {
+    const copy = await restored({}, one("b", "x"));
+    expect(evaluate(fromSnapshot("x"), copy, everything)).toMatchObject({
+      from: 0,
+      earliest: 2,
+      batches: [],
+    });
+  });
+
+  it("is whole from its own start if its name had an earlier life", async () => {
+    const [storage, copy] = [begun(memoryStorage()), begun(memoryStorage())];
+    const life = [createCommand("a"), appendTo("a", { count: 3 })];
+    run(storage, [...life, { kind: "delete", name: "a" }, ...life]);
+    take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), {}, one("a", "x")));
+    expect(evaluate(fromSnapshot("x"), copy, everything)).toMatchObject({ from: 3, earliest: 3, next: 6 });
   });
 });
 

@@ -424,6 +424,10 @@ describe("an exported log", () => {
       duplicate: true,
     });
     expect(await program.run("import", "source", path("source.ndjson"))).toMatchObject({ code: 3 });
+    // The first record is missing, and no snapshot covers it.
+    await expect(client.log("target").page({ from: "snapshot" })).rejects.toMatchObject({
+      problem: { kind: "trimmed" },
+    });
   });
 
   test("has no hole: if records are trimmed before they are read, it fails and writes no file", async () => {

@@ -60,7 +60,7 @@ export async function* importSteps(path: string, target: ImportTarget): AsyncGen
   const { name, from, contentType } = target;
   const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
   const begin = (start: Seq, createdAt: number) =>
-    toCommand({ kind: "begin", start, beyond: start, createdAt, contentType, fork: null });
+    toCommand({ kind: "begin", start, beyond: toSeq(0), createdAt, contentType, fork: null });
   let start = toSeq(0);
   let tail = start;
   let timestamp: number | null = null;

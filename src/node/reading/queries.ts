@@ -264,10 +264,14 @@ function firstSeq(from: PageStart, life: Life, tail: number, reading: Reading): 
   }
 }
 
-/** The first record that a log ever had. Without a snapshot, a state needs all records from there on. */
-function firstEver({ state }: Life, view: LogView): Seq {
-  const [root] = state.fork?.lineage ?? [];
-  return root === undefined ? state.start : (view.lifeOf(root.log)?.state.start ?? toSeq(0));
+/**
+ * The first record that a log ever had. Without a snapshot, a state needs all records from there on. A life begins where the earlier
+ * lives of its name ended. A restored log that begins elsewhere may be the copy of a part, so it needs all records from 0 on.
+ */
+function firstEver(life: Life, view: LogView): Seq {
+  const [root] = life.state.fork?.lineage ?? [];
+  const state = root === undefined ? life.state : view.lifeOf(root.log)?.state;
+  return state !== undefined && state.start === state.beyond ? state.start : toSeq(0);
 }
 
 /** Records of one life. Those before `archived` are in volumes. */
