@@ -30,8 +30,8 @@ export interface ReplayOptions {
 /**
  * The steps that restore logs from a backup. `read` begins to read the backup. Each log gets its records in order, and a fork
  * begins once its source has the shared records. Archived records can come after newer ones. So a row that comes too early is
- * left out, and the backup is read again. Snapshots need a pass of their own, after the records. Logs are finished only at the end, because finishing a source may remove records that
- * its forks need.
+ * left out, and the backup is read again. Snapshots need a pass of their own, after the records. Logs are finished only at the end,
+ * because finishing a source may remove records that its forks need.
  */
 export async function* stepsOf(
   read: () => AsyncIterable<Part>,

@@ -37,7 +37,7 @@ export interface WireRecord extends Omit<LogRecord, "bytes"> {
 
 /** The state of an application at a place in its log. It has the form in which it was saved: one of `json`, `data` and `bytes`. */
 export interface Snapshot<State = unknown> extends Pick<LogRecord<State>, "json" | "data" | "bytes"> {
-  /** Tells a snapshot from a record. */
+  /** A record does not have this field. */
   readonly isSnapshot: true;
   /** The value is the state that the records before this one result in. */
   readonly before: number;
@@ -45,7 +45,7 @@ export interface Snapshot<State = unknown> extends Pick<LogRecord<State>, "json"
   readonly timestamp: number;
 }
 
-/** The value of a snapshot: JSON, a text or bytes. The log's schema is not for it. */
+/** The value of a snapshot: JSON, a text or bytes. The log's schema does not check it. */
 export type SnapshotInput =
   | { readonly json: unknown }
   | { readonly data: string }
@@ -108,7 +108,10 @@ export async function decode<Out>(
   );
 }
 
-/** Decodes pages, and skips empty ones. A snapshot is a page of its own. If a record does not fit the schema, the reader first gets all records before it. */
+/**
+ * Decodes pages, and skips empty ones. A snapshot is a page of its own. If a record does not fit the schema, the reader first gets
+ * all records before it.
+ */
 export async function* decodePages<Out>(
   schema: Schema<unknown, Out>,
   pages: AsyncIterable<{ readonly records: readonly WireRecord[]; readonly snapshot?: WireSnapshot | null }>,

@@ -123,7 +123,10 @@ export async function pageOfLoop(
   }
 }
 
-/** A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was appended. A snapshot is the first line. */
+/**
+ * A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was appended. A snapshot is the
+ * first line.
+ */
 export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snapshot"> {
   readonly records: readonly string[];
 }
