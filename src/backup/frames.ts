@@ -1,4 +1,4 @@
-import crc32c from "crc-32/crc32c.js";
+import { crc32c } from "../raft/crc32c.ts";
 
 /**
  * What is wrong with a backup. `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it
@@ -25,7 +25,7 @@ const payloadBytesMax = 8 * 1_048_576;
 
 /** CRC-32C over the length and the payload. */
 function checksumOf(length: Uint8Array, payload: Uint8Array): number {
-  return crc32c.buf(payload, crc32c.buf(length)) >>> 0;
+  return crc32c(payload, crc32c(length));
 }
 
 /** Frames a payload with its length and checksum. */

@@ -1,4 +1,4 @@
-import crc32c from "crc-32/crc32c.js";
+import { crc32c } from "../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
 import { entryBase, type Subject } from "./decision.ts";
 import { allSlots, hasSlot } from "./slot.ts";
@@ -107,7 +107,7 @@ export const folderOf = (slot: number, log: LogId): string => `${folderOfSlot(sl
  */
 export function nameOf(log: LogId, { slot, term, from, until, parts }: Volume): string {
   const numbers = new Float64Array(parts.flatMap(({ length, checksum }) => [length, checksum]));
-  const contents = crc32c.buf(new Uint8Array(numbers.buffer)) >>> 0;
+  const contents = crc32c(new Uint8Array(numbers.buffer));
   return `${folderOf(slot, log)}${padded(from)}-${padded(until)}-${term}-${contents.toString(16)}`;
 }
 

@@ -1,4 +1,4 @@
-import crc32c from "crc-32/crc32c.js";
+import { crc32c } from "../raft/crc32c.ts";
 import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
 import {
@@ -145,7 +145,7 @@ export function isIntactPart(bytes: Uint8Array, { length, checksum }: VolumePart
 }
 
 /** CRC-32C of a part of a volume. */
-export const checksumOf = (bytes: Uint8Array): number => crc32c.buf(bytes) >>> 0;
+export const checksumOf = (bytes: Uint8Array): number => crc32c(bytes);
 
 function toEntry(value: unknown): Entry {
   const [index, term, checksum, data] = toList(value);

@@ -1,4 +1,4 @@
-import crc32c from "crc-32/crc32c.js";
+import { crc32c } from "./crc32c.ts";
 import type { Entry, EntryKind, Index, NodeId, Term } from "./types.ts";
 
 export type Message =
@@ -151,12 +151,12 @@ export const entryKinds: readonly EntryKind[] = ["noop", "command", "configurati
 const headerBytes = new Uint8Array(17);
 const header = new DataView(headerBytes.buffer);
 
-/** CRC-32C (RFC 3720 appendix B.4) over index, term, kind and data of an entry. */
+/** CRC-32C over index, term, kind and data of an entry. */
 function checksumOf(entry: Omit<Entry, "checksum">): number {
   header.setFloat64(0, entry.index);
   header.setFloat64(8, entry.term);
   header.setUint8(16, entryKinds.indexOf(entry.kind));
-  return crc32c.buf(entry.data, crc32c.buf(headerBytes)) >>> 0;
+  return crc32c(entry.data, crc32c(headerBytes));
 }
 
 /** A new entry, checksum included. */
@@ -175,5 +175,5 @@ export function segmentChecksum(segment: Omit<InstallSnapshot, "checksum">): num
   const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries } = segment;
   const covered = entries.flatMap(({ index, checksum }) => [index, checksum]);
   const words = new Float64Array([prevIndex, lastIndex, lastTerm, snapshotIndex, ...covered]);
-  return crc32c.buf(new Uint8Array(words.buffer)) >>> 0;
+  return crc32c(new Uint8Array(words.buffer));
 }
