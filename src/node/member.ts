@@ -408,6 +408,9 @@ export class Member {
     this.raft.replicate(this.now(), maySleep && !this.#isKeptAwake);
     this.#take(null);
     this.#compact(sleepMark !== null && sleepMark === this.raft.state.sleepMark);
+    // A leader sends its peers the same entries at the same time, unless one lags. So committed entries count as sent.
+    const { role, commitIndex, lastIndex } = this.raft.state;
+    this.#log.shrink(role.name === "leader" ? commitIndex : lastIndex);
   }
 
   #isAtWork(): boolean {

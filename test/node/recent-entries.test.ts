@@ -1,11 +1,14 @@
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
+import { createCommand } from "../../src/log/state.ts";
 import { RecentEntries } from "../../src/node/reading/recent.ts";
 import { createEntry, isIntact } from "../../src/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
-import { begun, persist } from "../storage/fixture.ts";
+import { appendTo, begun, persist } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
+import { options } from "./leader.ts";
+import { Trio } from "./trio.ts";
 
 interface Step {
   /** How many entries to take off the end, before adding. */
@@ -41,6 +44,7 @@ it("answers as the storage behind it does, whatever was written, truncated, and 
         });
         storage.write(written);
         recent.written(written);
+        recent.shrink(toIndex(start));
         last = start + sizes.length;
       }
       for (let from = 1; from <= last; from++) {
@@ -55,7 +59,11 @@ it("answers as the storage behind it does, whatever was written, truncated, and 
   );
 });
 
-it("holds no more than its share, however long the log", () => {
+it.each([
+  { peers: "have all entries", sent: 60, oldest: 56 },
+  { peers: "lack some entries", sent: 40, oldest: 41 },
+  { peers: "lack all entries", sent: 0, oldest: 20 },
+])("holds no more than its share, however long the log, if the peers $peers", ({ sent, oldest }) => {
   const storage = begun(memoryStorage());
   let reads = 0;
   const counting = {
@@ -68,13 +76,34 @@ it("holds no more than its share, however long the log", () => {
     },
   };
   const recent = new RecentEntries(counting, (read) => read());
-  for (let index = 1; index <= 40; index++) {
+  for (let index = 1; index <= 60; index++) {
     const written = persist({ append: [entryOf(index, 1, 100_000)] });
     storage.write(written);
     recent.written(written);
   }
-  recent.entries(toIndex(40), toIndex(40), 1_000_000);
+  recent.shrink(toIndex(sent));
+  recent.entries(toIndex(oldest), toIndex(60), 1_000_000);
   expect(reads).toBe(0);
-  recent.entries(toIndex(20), toIndex(20), 1_000_000);
+  recent.entries(toIndex(oldest - 1), toIndex(60), 1_000_000);
   expect(reads).toBe(1);
+});
+
+it("a leader sends large entries without reading them back, and forgets them once they are committed", () => {
+  const trio = new Trio({ ...options, uncommittedBytesMax: 16_777_216 });
+  trio.elect(1);
+  trio.ask(1, { kind: "command", command: createCommand("a") });
+  trio.run();
+  const reads = vi.spyOn(trio.host(1).storage, "entries");
+  const shrink = vi.spyOn(RecentEntries.prototype, "shrink");
+  const append = () => trio.ask(1, { kind: "command", command: appendTo("a", { bytes: 1_048_576 }) });
+  const answers = [append(), append()];
+  const [ofLeader] = shrink.mock.contexts as RecentEntries[];
+  shrink.mockRestore();
+  trio.run();
+  expect(answers.flat()).toMatchObject([{ outcome: { start: 0 } }, { outcome: { start: 1 } }]);
+  expect(reads).not.toHaveBeenCalled();
+
+  const last = toIndex(trio.node(1).status()?.lastIndex ?? 0);
+  ofLeader?.entries(last, last, 1);
+  expect(reads).toHaveBeenCalledOnce();
 });

@@ -9,6 +9,9 @@ import type { Scrubber } from "../chores/scrubber.ts";
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
 const bytesMax = 1_048_576;
 
+/** The same bound while a leader may still have to send the entries. It has room for two of the largest. */
+const unsentBytesMax = 4_194_304;
+
 /**
  * The end of the log in memory, because the entries that were just written are sent to each peer next. Bounded in
  * bytes, however long the log is. Older entries are read from storage.
@@ -33,7 +36,20 @@ export class RecentEntries implements LogReader {
       this.#entries.push(entry);
       this.#bytes += entry.data.byteLength;
     }
-    if (this.#bytes > bytesMax) this.#keep(newestWithin(this.#entries, bytesMax / 2));
+  }
+
+  /**
+   * Forgets old entries, at the end of each cycle. Entries after `sent` stay longer. Otherwise the leader would read each large
+   * entry back for each peer, and check it again.
+   */
+  shrink(sent: Index): void {
+    if (this.#bytes <= bytesMax) return;
+    let bytes = 0;
+    const cut = this.#entries.findLastIndex(({ index, data }) => {
+      bytes += data.byteLength;
+      return bytes > (index > sent ? unsentBytesMax : bytesMax / 2);
+    });
+    if (cut !== -1) this.#keep(this.#entries.slice(cut + 1));
   }
 
   term(index: Index): Term | null {
@@ -63,16 +79,6 @@ export class RecentEntries implements LogReader {
     this.#entries = entries;
     this.#bytes = entries.reduce((sum, { data }) => sum + data.byteLength, 0);
   }
-}
-
-/** As many of the last entries as fit into `limit` bytes. */
-function newestWithin(entries: readonly Entry[], limit: number): Entry[] {
-  let bytes = 0;
-  const cut = entries.findLastIndex(({ data }) => {
-    bytes += data.byteLength;
-    return bytes > limit;
-  });
-  return entries.slice(cut + 1);
 }
 
 /** The most logs, or producers, that are remembered. If there are more, all are forgotten. */
