@@ -71,10 +71,23 @@ export function stringEnd(bytes: Uint8Array, start: number): number {
 }
 
 /** The end of a run of bytes that need no escape in a string. It is `end` at the latest. */
-export function plainEnd(bytes: Uint8Array, start: number, end = bytes.length): number {
+function plainEnd(bytes: Uint8Array, start: number, end = bytes.length): number {
   let at = start;
   while (at < end && isPlain[bytes[at] ?? 0] === 1) at += 1;
   return at;
+}
+
+/** As `plainEnd`, but faster for a long run: it tests four bytes at a time. `view` is a view on `bytes`. */
+export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, end = bytes.length): number {
+  let at = start;
+  for (; at + 4 <= end; at += 4) {
+    const word = view.getInt32(at, true);
+    // Subtracting sets the highest bit of a byte that was too small. XOR turns a quote, or a backslash, into zero.
+    const small =
+      (word - 0x2020_2020) | ((word ^ 0x2222_2222) - 0x0101_0101) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);
+    if ((small & ~word & 0x8080_8080) !== 0) break;
+  }
+  return plainEnd(bytes, at, end);
 }
 
 /** The end of an escape, or of the two escapes of a surrogate pair. It builds no string: a text may be full of escapes. */

@@ -1,7 +1,14 @@
 const utf8 = new TextEncoder();
 
 /** Up to this many bytes, a loop copies faster than a call. */
-const loopBytesMax = 32;
+const loopBytesMax = 12;
+
+/** The same for a part of an array, in a loop over words. There a call needs a new object for the part. */
+const wordLoopBytesMax = 256;
+
+/** A view on the same memory. */
+export const viewOf = (bytes: Uint8Array): DataView =>
+  new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 const base64Digits = utf8.encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 const padding = 0x3d;
@@ -10,6 +17,8 @@ const padding = 0x3d;
 export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
   #length = 0;
+  /** The array from which a part was copied last, with views on it and on the buffer. Most parts come from the same array. */
+  #copying: { readonly source: Uint8Array; readonly from: DataView; readonly to: DataView } | null = null;
 
   /** `expected`: about how many bytes there will be. */
   constructor(expected: number) {
@@ -31,9 +40,20 @@ export class ByteWriter {
   bytes(source: Uint8Array, start = 0, end = source.length): void {
     const size = end - start;
     const at = this.#take(size);
-    if (size > loopBytesMax)
-      this.#bytes.set(size === source.length ? source : source.subarray(start, end), at);
-    else for (let i = 0; i < size; i += 1) this.#bytes[at + i] = source[start + i] ?? 0;
+    if (size <= loopBytesMax) for (let i = 0; i < size; i += 1) this.#bytes[at + i] = source[start + i] ?? 0;
+    else if (size === source.length) this.#bytes.set(source, at);
+    else if (size > wordLoopBytesMax) this.#bytes.set(source.subarray(start, end), at);
+    else this.#copyWords(source, start, size, at);
+  }
+
+  /** Copies four bytes at a time. The last word may overlap the one before. */
+  #copyWords(source: Uint8Array, start: number, size: number, at: number): void {
+    if (this.#copying?.source !== source)
+      this.#copying = { source, from: viewOf(source), to: viewOf(this.#bytes) };
+    const { from, to } = this.#copying;
+    const last = size - 4;
+    for (let i = 0; i < last; i += 4) to.setInt32(at + i, from.getInt32(start + i, true), true);
+    to.setInt32(at + last, from.getInt32(start + last, true), true);
   }
 
   /** Writes a text in UTF-8. */
@@ -85,6 +105,7 @@ export class ByteWriter {
     const bytes = new Uint8Array(2 * this.#length);
     bytes.set(this.#bytes);
     this.#bytes = bytes;
+    this.#copying = null;
   }
 }
 

@@ -1,5 +1,5 @@
 import { firstFormat, newestFormat } from "../raft/format.ts";
-import { ByteWriter } from "./bytes.ts";
+import { ByteWriter, viewOf } from "./bytes.ts";
 import { CodecError, packText } from "./packed.ts";
 import type { Batch } from "./types.ts";
 
@@ -142,15 +142,15 @@ const none: RecordHeaders = [];
 
 /**
  * Steps through the records of a batch that `BatchWriter` wrote, without making an object for each. All fields but `bytes`
- * describe the current record. Throws `CodecError`.
+ * and its `view` describe the current record. Throws `CodecError`.
  */
 export class BatchReader {
   readonly bytes: Uint8Array;
+  readonly view: DataView;
   format: RecordFormat = "text";
   /** The record's value is `bytes` from `start` to `end`. */
   start = 0;
   end = 0;
-  readonly #view: DataView;
   #at = 0;
   #left: number;
   /** How many names and values of headers follow the value. */
@@ -158,7 +158,7 @@ export class BatchReader {
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.view = viewOf(bytes);
     this.#left = this.#array() - 1;
     const version = this.#byte();
     if (version > newestFormat) throw new CodecError(`format ${version} is not known`);
@@ -216,8 +216,8 @@ export class BatchReader {
   #array(): number {
     const tag = this.#byte();
     if ((tag & 0xf0) === 0x90) return tag & 0x0f;
-    if (tag === 0xdc) return this.#view.getUint16(this.#skip(2));
-    if (tag === 0xdd) return this.#view.getUint32(this.#skip(4));
+    if (tag === 0xdc) return this.view.getUint16(this.#skip(2));
+    if (tag === 0xdd) return this.view.getUint32(this.#skip(4));
     throw new CodecError("an array is missing");
   }
 
@@ -230,16 +230,16 @@ export class BatchReader {
       case 0:
         return this.#byte();
       case 1:
-        return this.#view.getUint16(this.#skip(2));
+        return this.view.getUint16(this.#skip(2));
       case 2:
-        return this.#view.getUint32(this.#skip(4));
+        return this.view.getUint32(this.#skip(4));
       default:
         throw new CodecError("a value of a record is missing");
     }
   }
 
   #byte(): number {
-    return this.#view.getUint8(this.#skip(1));
+    return this.view.getUint8(this.#skip(1));
   }
 
   /** Skips `length` bytes, and returns where they begin. */

@@ -1,9 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { none, valueEnd } from "../../src/http/json-scanner.ts";
+import { longPlainEnd, none, valueEnd } from "../../src/http/json-scanner.ts";
 import { Problem } from "../../src/http/problem.ts";
 import { readBatch } from "../../src/http/records-in/append-body.ts";
 import { takeLines } from "../../src/http/records-in/json-batch.ts";
+import { viewOf } from "../../src/log/bytes.ts";
 import { decodeRecords } from "../../src/log/records.ts";
 
 const ndjson = "application/x-ndjson";
@@ -143,4 +144,16 @@ test("common records are taken as they lie", () => {
   const lines =
     '{"data":"a\\n\\u00e9"}\n\n{"json":{"a":[1,-2.5e3,null,true]}}\r\n {"headers":{"a":"b"},"json":"é"} ';
   expect(takeLines(new TextEncoder().encode(lines))).toMatchObject({ count: 3, contentType: null });
+});
+
+test("a run of plain bytes ends exactly at a quote, a backslash or a control character, at any place in a word", () => {
+  const wrong: number[][] = [];
+  for (const plain of [0x20, 0x21, 0x23, 0x5b, 0x5d, 0x7f, 0x80, 0xa2, 0xdc, 0xff])
+    for (let byte = 0; byte < 256; byte += 1)
+      for (let at = 1; at < 12; at += 1) {
+        const bytes = new Uint8Array(12).fill(plain).with(at, byte);
+        const end = byte < 0x20 || byte === 0x22 || byte === 0x5c ? at : 11;
+        if (longPlainEnd(bytes, viewOf(bytes), 1, 11) !== end) wrong.push([plain, byte, at]);
+      }
+  expect(wrong).toEqual([]);
 });

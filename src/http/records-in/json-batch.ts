@@ -1,3 +1,4 @@
+import { viewOf } from "../../log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../../log/limits.ts";
 import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../log/records.ts";
 import type { AppendCommand } from "../../log/types.ts";
@@ -8,11 +9,11 @@ import {
   comma,
   isHeaders,
   JSON_DEPTH_MAX,
+  longPlainEnd,
   none,
   openArray,
   openObject,
   partsEnd,
-  plainEnd,
   quote,
   stringEnd,
   textOf,
@@ -100,6 +101,7 @@ class RecordTaker {
   /** The number of parsed values, with `callValues` for each call of the parser. */
   parsed = 0;
   readonly #bytes: Uint8Array;
+  readonly #view: DataView;
   readonly #batch: BatchWriter;
   #isJson = true;
   /** This field and the next ones describe the current record. */
@@ -111,6 +113,7 @@ class RecordTaker {
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
+    this.#view = viewOf(bytes);
     this.#value = bytes;
     this.#batch = new BatchWriter(0, bytes.length);
   }
@@ -150,7 +153,7 @@ class RecordTaker {
   #text(start: number): number {
     const bytes = this.#bytes;
     if (bytes[start] !== quote || this.#format !== null) return none;
-    const plain = plainEnd(bytes, start + 1);
+    const plain = longPlainEnd(bytes, this.#view, start + 1);
     if (bytes[plain] === quote) return this.#take("text", bytes, start + 1, plain, plain + 1);
     const end = stringEnd(bytes, start);
     if (end === none) return none;

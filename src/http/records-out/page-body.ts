@@ -2,7 +2,7 @@ import { ByteWriter } from "../../log/bytes.ts";
 import type { StoredAppSnapshot } from "../../log/documents.ts";
 import { BatchReader, type LogRecord } from "../../log/records.ts";
 import type { Page } from "../../transport/protocol.ts";
-import { closeObject, comma, plainEnd, quote } from "../json-scanner.ts";
+import { closeObject, comma, longPlainEnd, quote } from "../json-scanner.ts";
 import type { PageFormat } from "../media-type.ts";
 
 /** Formats in which many records can be read. */
@@ -163,7 +163,7 @@ export class RecordJson {
       else this.#out.bytes(bytes, start, end);
     } else if (format === "text") {
       this.#out.bytes(parts.data);
-      this.#text(bytes, start, end);
+      this.#text(batch);
       this.#out.number(quote, 1);
     } else {
       this.#out.bytes(parts.base64);
@@ -173,10 +173,10 @@ export class RecordJson {
   }
 
   /** Writes a text as the inside of a JSON string. */
-  #text(bytes: Uint8Array, start: number, end: number): void {
+  #text({ bytes, view, start, end }: BatchReader): void {
     let at = start;
     for (;;) {
-      const plain = plainEnd(bytes, at, end);
+      const plain = longPlainEnd(bytes, view, at, end);
       this.#out.bytes(bytes, at, plain);
       if (plain === end) return;
       this.#out.bytes(escapes[bytes[plain] ?? 0] ?? noBytes);
