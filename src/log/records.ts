@@ -1,5 +1,5 @@
 import { firstFormat, newestFormat } from "../raft/format.ts";
-import { ByteWriter, viewOf } from "./bytes.ts";
+import { ByteWriter, concat, viewOf } from "./bytes.ts";
 import { CodecError, packText } from "./packed.ts";
 import type { Batch } from "./types.ts";
 
@@ -49,6 +49,19 @@ export function joinBatches(batches: readonly Uint8Array[]): Batch {
   );
   for (const batch of batches) joined.addBatch(batch);
   return joined.finish();
+}
+
+/** A batch with the records of `batch` from position `from` to `until`. Throws `CodecError`. */
+export function sliceBatch(batch: Uint8Array, from: number, until: number): Batch {
+  const reader = new BatchReader(batch);
+  const after = (records: number): Uint8Array => {
+    for (let left = records; left > 0; left -= 1)
+      if (!reader.next()) throw new CodecError("a record is missing");
+    return reader.rest();
+  };
+  const [first, rest] = [after(from), after(until - from)];
+  const count = until - from;
+  return { count, records: concat([headOf(count), first.subarray(0, first.length - rest.length)]) };
 }
 
 /** The size that `RECORD_BYTES_MAX` bounds: the value, and the names and values of headers in UTF-8. */

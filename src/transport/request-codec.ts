@@ -1,4 +1,6 @@
 import { CodecError, pack, toNatural, unpack } from "../log/packed.ts";
+import { sliceBatch } from "../log/records.ts";
+import { type StoredBatch, toSeq } from "../log/types.ts";
 import type { Index } from "../raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
 import {
@@ -6,6 +8,7 @@ import {
   type Failure,
   failureReasons,
   type Members,
+  type Page,
   type Reply,
   type Request,
 } from "./protocol.ts";
@@ -40,8 +43,28 @@ export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
 }
 
 /** A reply as the body of an answer. */
-export const encodeReply = ({ answer, members, arrivedAt, groups }: DatedReply): Uint8Array =>
-  pack(groups === undefined ? [answer, members, arrivedAt] : [answer, members, arrivedAt, groups]);
+export function encodeReply({ answer, members, arrivedAt, groups }: DatedReply): Uint8Array {
+  const fields = [narrowed(answer), members, arrivedAt];
+  return pack(groups === undefined ? fields : [...fields, groups]);
+}
+
+/**
+ * The answer without most records that lie outside its page: one record of a large batch should not travel with all the others.
+ * This happens last, so that the tenant has paid for all that the node read.
+ */
+function narrowed(answer: Answer): Answer {
+  if (answer.kind !== "result" || answer.result.kind !== "page") return answer;
+  const page = answer.result;
+  return { ...answer, result: { ...page, batches: page.batches.map((batch) => within(page, batch)) } };
+}
+
+/** A batch stays whole if the page needs more than half of it. Then a copy would save too little. */
+function within({ from, next }: Page, batch: StoredBatch): StoredBatch {
+  const first = Math.max(0, from - batch.start);
+  const until = Math.min(batch.count, next - batch.start);
+  if (until <= first || 2 * (until - first) > batch.count) return batch;
+  return { ...batch, start: toSeq(batch.start + first), ...sliceBatch(batch.records, first, until) };
+}
 
 /** Decodes what `encodeReply` gave, as an answer to `request`. Throws `CodecError`. */
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {

@@ -1,8 +1,11 @@
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CodecError, pack } from "../../src/log/packed.ts";
-import { createCommand } from "../../src/log/state.ts";
+import { decodeRecords, encodeRecords, type LogRecord } from "../../src/log/records.ts";
+import { createCommand, plainState } from "../../src/log/state.ts";
+import { type StoredBatch, toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
+import type { Answer, Page, Request } from "../../src/transport/protocol.ts";
 import { decodeCall, decodeReply, encodeCall, encodeReply } from "../../src/transport/request-codec.ts";
 
 const request = { kind: "read-index" } as const;
@@ -97,5 +100,64 @@ describe("a call and its reply", () => {
     expect(decodeReply(asked, encodeReply({ answer: given, members: null, arrivedAt: 5 })).answer).toEqual(
       given,
     );
+  });
+});
+
+describe("a page in a reply", () => {
+  const limits = { recordsMax: 1, bytesMax: 1, waitMs: 0 };
+  const query = { kind: "page", name: "a", from: { at: "earliest" }, until: null, ...limits } as const;
+  const asked = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
+
+  function pageOf(batches: readonly StoredBatch[], from: number, next: number): Page {
+    const ends = { from: toSeq(from), next: toSeq(next), tail: toSeq(5_000), earliest: toSeq(0) };
+    const state = plainState(toSeq(0), 1);
+    return { kind: "page", log: toIndex(1), ...ends, complete: false, batches, state, timestamp: 1 };
+  }
+
+  const sent = (result: Page): Uint8Array =>
+    encodeReply({ answer: { kind: "result", result, index: toIndex(7) }, members: null, arrivedAt: 5 });
+
+  /** The page as a reader sees it. */
+  function seen({ batches, ...page }: Page) {
+    const all = batches.flatMap(({ start, count, timestamp, records }) =>
+      decodeRecords(records)
+        .slice(0, count)
+        .map((record, at) => ({ ...record, seq: start + at, timestamp })),
+    );
+    return { ...page, records: all.filter(({ seq }) => seq >= page.from && seq < page.next) };
+  }
+
+  test("has the same records when it arrives, wherever it begins and ends in its batches", () => {
+    const record: fc.Arbitrary<LogRecord> = fc.record({
+      format: fc.constantFrom("text", "json", "binary"),
+      headers: fc.array(fc.tuple(fc.string(), fc.string()), { maxLength: 1 }),
+      value: fc.uint8Array(),
+    });
+    const some = (minLength: number) => fc.array(record, { minLength, maxLength: 40, size: "max" });
+    // In a fork, a batch may hold more records than it counts.
+    const parts = fc.array(fc.tuple(some(1), fc.array(record, { maxLength: 2 })), { maxLength: 3 });
+    fc.assert(
+      fc.property(parts, fc.nat(40), fc.nat(80), (lists, skipped, wanted) => {
+        let end = 100;
+        const batches = lists.map(([own, later], timestamp) => {
+          const start = toSeq(end);
+          end += own.length;
+          return { start, count: own.length, timestamp, records: encodeRecords([...own, ...later]) };
+        });
+        const page = pageOf(batches, 100 + skipped, 100 + skipped + wanted);
+        const { answer } = decodeReply(asked, sent(page));
+        expect(answer.kind === "result" && answer.result.kind === "page" && seen(answer.result)).toEqual(
+          seen(page),
+        );
+      }),
+    );
+  });
+
+  test.each([0, 500, 999])("is short if it has only record %i of a large batch", (seq) => {
+    const records = encodeRecords(
+      Array(1_000).fill({ format: "text", headers: [], value: new Uint8Array(100) }),
+    );
+    const batch = { start: toSeq(0), count: 1_000, timestamp: 1, records };
+    expect(sent(pageOf([batch], seq, seq + 1)).length).toBeLessThan(1_000);
   });
 });
