@@ -141,7 +141,7 @@ export class Member {
     // A node that starts asleep knows its leader already.
     this.counters.watchLeader(raft.state);
     this.#waiting = new Waiting(node);
-    this.#logs = new RecentLogs(raft, storage);
+    this.#logs = new RecentLogs(raft.state, storage);
     this.#parts = {
       ...node,
       replica: this.replica,

@@ -1,9 +1,10 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { type LogId, toSeq } from "../../src/log/types.ts";
 import type { Node } from "../../src/node/node.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
+import { SqliteView } from "../../src/storage/sqlite-view.ts";
 import { between } from "../raft/harness/messages.ts";
 import { appendTo, command, configuration, madeLog, noop } from "../storage/fixture.ts";
 import { FakeHost } from "./fake-host.ts";
@@ -73,6 +74,20 @@ describe("a node shows what is committed, and all of it", () => {
     expect([listener.seqs, follower.readableIndex]).toEqual([[], 1]);
     follower.hear(from.append({ prevIndex: 2, prevTerm: 1, entries: [], commitIndex: 2 }));
     expect(listener.seqs).toEqual([0]);
+  });
+
+  it("from one lookup of a log for all reads between two commits", () => {
+    const follower = new Follower();
+    follower.hear(from.append({ entries: [made, appended(2, 0), appended(3, 1)], commitIndex: 2 }));
+    using lives = vi.spyOn(SqliteView.prototype, "life");
+    using tails = vi.spyOn(SqliteView.prototype, "tail");
+    const read = () =>
+      follower.node.replica?.result({ kind: "describe", name: "a" }, follower.readableIndex ?? toIndex(0));
+    expect([read(), read(), read()]).toMatchObject([{ tail: 1 }, { tail: 1 }, { tail: 1 }]);
+    expect(lives.mock.calls.filter(([name]) => name === "a")).toHaveLength(1);
+    expect(tails).toHaveBeenCalledOnce();
+    follower.hear(from.append({ prevIndex: 3, prevTerm: 1, entries: [], commitIndex: 3 }));
+    expect(read()).toMatchObject({ tail: 2 });
   });
 
   it("nothing after a restart, until it hears what is committed", () => {

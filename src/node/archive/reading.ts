@@ -38,11 +38,11 @@ export class Reading {
   readonly #upTo: Index;
   readonly view: LogView;
 
-  constructor(storage: Storage, cache: PartCache, upTo: Index) {
+  constructor(storage: Storage, cache: PartCache, upTo: Index, view: LogView) {
     this.#storage = storage;
     this.#cache = cache;
     this.#upTo = upTo;
-    this.view = storage.view(upTo);
+    this.view = view;
   }
 
   /**

@@ -46,7 +46,7 @@ const emptyCache = new PartCache(null);
 
 /**
  * Answers a query as of `upTo`, from the node's rows and cached parts of volumes. Returns `PartsMissing` if more parts must
- * be fetched first. `slots` are those of the group as of `upTo`. Throws `StorageError` if this copy is damaged.
+ * be fetched first. `slots` and `view` are those of the group as of `upTo`. Throws `StorageError` if this copy is damaged.
  */
 export function resultOf(
   query: Exclude<Query, PullQuery>,
@@ -54,9 +54,10 @@ export function resultOf(
   upTo: Index,
   cache = emptyCache,
   slots = allSlots,
+  view = storage.view(upTo),
 ): QueryResult | PartsMissing {
   try {
-    return evaluate(query, storage, upTo, cache, slots);
+    return evaluate(query, storage, upTo, cache, slots, view);
   } catch (error) {
     if (error instanceof PartsMissing) return error;
     throw error;
@@ -70,14 +71,13 @@ export function evaluate(
   upTo: Index,
   cache = emptyCache,
   slots = allSlots,
+  view = storage.view(upTo),
 ): QueryResult {
   if (query.kind === "names") return { kind: "names", names: namesIn(slots, { ...query, upTo }, storage) };
   if (query.kind === "rows") return rows(query, storage, upTo, slots);
   if (query.kind === "usage") return usageOf(query, storage, upTo, slots);
-  if (query.kind === "quotas")
-    return { kind: "quotas", quotas: storedQuotas(query.tenant, storage.view(upTo)) };
-  const reading = new Reading(storage, cache, upTo);
-  const { view } = reading;
+  if (query.kind === "quotas") return { kind: "quotas", quotas: storedQuotas(query.tenant, view) };
+  const reading = new Reading(storage, cache, upTo, view);
   if (query.kind === "archived") return archived(query, reading, slots);
   if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
   if (query.kind === "ends")

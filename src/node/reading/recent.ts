@@ -1,6 +1,5 @@
 import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
 import type { Life, LogView, ProducerBatch, Tail } from "../../log/view.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
 import { type Storage, takeWithin } from "../../storage/contract.ts";
@@ -81,17 +80,22 @@ export class RecentEntries implements LogReader {
   }
 }
 
-/** The most logs, or producers, that are remembered. If there are more, all are forgotten. */
-const rememberedMax = 2_000;
+/** The entry as of which a view shows the logs. The leader gives the state of consensus, which moves on. */
+interface Viewpoint {
+  readonly currentTerm: Term;
+  readonly lastIndex: Index;
+}
 
 /**
  * The view on which the leader decides: the logs as of its last entry, committed or not. It remembers what the last decisions
  * needed, so most appends read no rows. The remembered data stays correct while this node leads, because only the leader's own
- * decisions change a log. Everything else is read from the rows.
+ * decisions change a log. Everything else is read from the rows. Readers have such a view too, as of one committed entry.
  */
 export class RecentLogs implements LogView {
-  readonly #raft: Raft;
+  readonly #at: Viewpoint;
   readonly #storage: Storage;
+  /** The most logs, or producers, that are remembered. If there are more, all are forgotten. */
+  readonly #rememberedMax: number;
   /** The term in which the remembered data was read. A node leads a term only once. */
   #term: Term = 0;
   readonly #lives = new Map<string, Life>();
@@ -99,8 +103,9 @@ export class RecentLogs implements LogView {
   /** The newest batch of each producer, by its log and id. */
   readonly #batches = new Map<string, ProducerBatch>();
 
-  constructor(raft: Raft, storage: Storage) {
-    this.#raft = raft;
+  constructor(at: Viewpoint, storage: Storage, rememberedMax = 2_000) {
+    this.#at = at;
+    this.#rememberedMax = rememberedMax;
     this.#storage = storage;
   }
 
@@ -160,17 +165,17 @@ export class RecentLogs implements LogView {
   }
 
   get #rows(): LogView {
-    return this.#storage.view(this.#raft.state.lastIndex);
+    return this.#storage.view(this.#at.lastIndex);
   }
 
   #recall<K, V>(known: Map<K, V>, key: K, read: () => V): V {
-    const { currentTerm } = this.#raft.state;
+    const { currentTerm } = this.#at;
     if (currentTerm !== this.#term) this.forget();
     this.#term = currentTerm;
     const before = known.get(key);
     if (before !== undefined) return before;
     const found = read();
-    if (known.size >= rememberedMax) this.forget();
+    if (known.size >= this.#rememberedMax) this.forget();
     if (found !== null) known.set(key, found);
     return found;
   }

@@ -1,5 +1,6 @@
 import { holds, type Slots } from "../../log/slot.ts";
 import type { LogId, Seq } from "../../log/types.ts";
+import type { LogView } from "../../log/view.ts";
 import { isMember } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index } from "../../raft/types.ts";
@@ -12,6 +13,10 @@ import type { Scrubber } from "../chores/scrubber.ts";
 import type { Splits } from "../groups/splits.ts";
 import type { NodeParts } from "../host.ts";
 import { resultOf } from "./queries.ts";
+import { RecentLogs } from "./recent.ts";
+
+/** The most logs whose life and tail are remembered for readers. */
+const rememberedMax = 100;
 
 /** Serves reads at once, from the node's own rows. */
 export class Replica {
@@ -24,6 +29,7 @@ export class Replica {
   readonly #splits: Splits;
   readonly #cache: PartCache;
   readonly #scrubber: Scrubber;
+  #last: { readonly upTo: Index; readonly view: LogView } | null = null;
 
   constructor({ raft, storage, splits }: NodeParts, cache: PartCache, scrubber: Scrubber, pace: Pace) {
     this.pace = pace;
@@ -63,7 +69,7 @@ export class Replica {
 
   /** Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log here. */
   hasNews({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
-    const view = this.#storage.view(upTo);
+    const view = this.#view(upTo);
     const life = view.life(name);
     const isOver = life === null || life.id !== log || life.deleted || life.state.closed;
     return isOver || !holds(this.#splits.slotsAt(upTo), life) || view.tail(log).seq > next;
@@ -83,8 +89,18 @@ export class Replica {
     return this.#scrubber.intact(() =>
       query.kind === "pull"
         ? this.#splits.pulled(query, upTo)
-        : resultOf(query, this.#storage, upTo, this.#cache, this.#splits.slotsAt(upTo)),
+        : resultOf(query, this.#storage, upTo, this.#cache, this.#splits.slotsAt(upTo), this.#view(upTo)),
     );
+  }
+
+  /** The logs as of a committed entry never change. So all reads between two commits look up a log's life and tail only once. */
+  #view(upTo: Index): LogView {
+    if (this.#last?.upTo !== upTo)
+      this.#last = {
+        upTo,
+        view: new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#storage, rememberedMax),
+      };
+    return this.#last.view;
   }
 
   /** As `PartCache.fetch`. */
