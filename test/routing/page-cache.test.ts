@@ -53,6 +53,8 @@ const cached = (query: string, log = "a", headers = admin) =>
   get(`logs/${log}/records?consistency=cached&${query}`, headers);
 const dataOf = ({ json }: Answered): unknown =>
   json.records?.map(({ data }: { data: string }) => data) ?? json;
+/** The ids and the names of events, in their order. */
+const namesOfEvents = (text: string): string => text.match(/(?<=^(?:id|event): ).*/gm)?.join(" ") ?? "";
 
 function pass(seconds = FRESH_S): void {
   api.now += seconds * 1_000;
@@ -286,14 +288,15 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
       expect((await get("stream/a?offset=-1&live=long-poll", headers)).text).toBe("012");
       expect((await get("stream/a?offset=-1&live=sse", headers)).text).toContain('"streamClosed":true');
       const { text } = await get("logs/a/records?from=2", { ...headers, ...events });
-      expect(text).toMatch(/^retry: 500\n\nid: 3\nevent: record\n.*"2"}\n\nid: 3\nevent: closed\n/);
+      expect(namesOfEvents(text)).toBe("3 record caught-up 3 closed");
     }
     expect(new Set(api.nodes.asked.slice(-3).map(({ request }) => request.tenant))).toContain("(public)");
   });
 
   test("ends its events before the request has used up its calls", async () => {
     const { text } = await get("logs/a/records?from=tail", events);
-    expect(text).toBe(`retry: 500\nid: 3\n\n${": nothing yet\n\n".repeat(28)}`);
+    const [quiet, caughtUp] = [": nothing yet\n\n", 'event: caught-up\ndata: {"next":3}\n\n'];
+    expect(text).toBe(`retry: 500\nid: 3\n\n${quiet}${caughtUp}${quiet.repeat(27)}`);
   });
 
   test("allows nothing else without a token", async () => {
