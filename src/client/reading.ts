@@ -1,6 +1,7 @@
 import type { LogRecord, Snapshot, WireRecord, WireSnapshot } from "./codec.ts";
 import type { Call, Connection, Query } from "./connection.ts";
 import { isProblem } from "./errors.ts";
+import { pause } from "./pause.ts";
 
 /** A place in a log: a sequence number, an end of the log, the last N records, or a time (ms since the epoch). */
 export type Position =
@@ -100,6 +101,9 @@ export function wirePage(connection: Connection, path: string, options: PageOpti
 const hintIn = (headers: Headers): Pick<WirePage, "isCrowded"> =>
   headers.has("Timberline-Crowded") ? { isCrowded: true } : {};
 
+/** How old a cached page may be, ms. */
+const cachedMs = 2_000;
+
 /**
  * A page of a loop that began at `start`. If a loop from the snapshot finds its next records trimmed, it gets the newer
  * snapshot instead.
@@ -116,7 +120,11 @@ export async function pageOfLoop(
     if (start !== "snapshot" || options.from === start || !isProblem(error, "trimmed")) throw error;
     // A node that lags may still have an older snapshot, so this read is linearizable.
     const { until: _, consistency: __, ...rest } = options;
-    const page = await wirePage(connection, path, { ...rest, from: start });
+    const read = () => wirePage(connection, path, { ...rest, from: start });
+    let page = await read();
+    // Without a token it is cached anyway, and so it may be from before the trim.
+    if (page.isCrowded && (page.snapshot?.before ?? 0) < error.problem.earliest)
+      page = await pause(cachedMs, options.signal).then(read);
     // Without a snapshot, these are the records of a new log with the same name. They don't continue the loop's state.
     if (!page.snapshot) throw error;
     return page;

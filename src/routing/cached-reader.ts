@@ -36,6 +36,8 @@ export class CachedReader implements Pages {
   readonly #options: Options;
   readonly #subject: Pick<Wish, "cluster" | "log" | "tenant">;
   #calls = 0;
+  /** The log's first record, if a read has found earlier ones trimmed. */
+  #earliest: number | undefined;
 
   constructor(c: Context<AppEnv>, api: Api, log: string, options: Options, openBell: OpenBell) {
     this.#c = c;
@@ -56,8 +58,7 @@ export class CachedReader implements Pages {
     // Readers of a growing log each have another `until`. It stays out of the key where it changes nothing.
     const isFar = until === Infinity || (from.at === "seq" && from.seq + limit < until);
     const wish = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
-    const kept = await this.#fetch(wish);
-    const { page, index } = kept.isSettled ? await this.#confirmed(kept, wish) : kept;
+    const { page, index } = await this.#read(wish);
     // A reader that gets an empty page too early would ask for it again and again, until the cache drops it.
     const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
     if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);
@@ -73,6 +74,18 @@ export class CachedReader implements Pages {
   }
 
   close(): void {}
+
+  /** A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it. */
+  async #read(wish: Wish): Promise<FoundPage> {
+    try {
+      const kept = await this.#fetch({ ...wish, afterTrim: this.#earliest });
+      return kept.isSettled ? await this.#confirmed(kept, wish) : kept;
+    } catch (error) {
+      if (error instanceof Problem && error.kind === "trimmed")
+        this.#earliest = Number(error.options.members?.earliest);
+      throw error;
+    }
+  }
 
   /** Compares a settled page with the log's head: the empty page at its tail, which is kept only briefly. */
   async #confirmed(first: KeptPage, wish: Wish): Promise<FoundPage> {

@@ -35,6 +35,8 @@ export interface Wish {
   readonly endsAt?: number | undefined;
   /** Only changes the key, if the cache has the page of another life. */
   readonly life?: string;
+  /** Only changes the key, so that a page from the snapshot is newer than the trim up to this record. */
+  readonly afterTrim?: number | undefined;
 }
 
 /** A page in the cache. */

@@ -1,5 +1,6 @@
 import { SignJWT } from "jose";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Timberline } from "../../src/client/timberline.ts";
 import { pack } from "../../src/log/packed.ts";
 import { plainSettings } from "../../src/log/state.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
@@ -20,6 +21,7 @@ import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "s".repeat(32), PUBLIC_LOGS: "on" };
 const bearer = (token: string) => ({ Authorization: `Bearer ${token}` });
 const admin = bearer("admin");
+const events = { Accept: "text/event-stream" };
 const signed = async (claims: object) =>
   bearer(
     await new SignJWT({ actions: ["read"], prefix: "", ...claims })
@@ -48,8 +50,10 @@ const put = (log: string, body: object, headers = admin) =>
 const post = (path: string, body: object) => api.sendJson("POST", `/v1/${path}`, body, admin);
 const append = (log: string, ...texts: string[]) =>
   post(`logs/${log}/records`, { records: texts.map((data) => ({ data })) });
+const saveSnapshot = (before: number) =>
+  api.sendJson("PUT", `/v1/logs/a/snapshot?before=${before}&trim=true`, before, admin);
 const remove = (log: string) => api.send("DELETE", `/v1/logs/${log}`, { headers: admin });
-const cached = (query: string, log = "a", headers = admin) =>
+const cached = (query: string, log = "a", headers: object = admin) =>
   get(`logs/${log}/records?consistency=cached&${query}`, headers);
 const dataOf = ({ json }: Answered): unknown =>
   json.records?.map(({ data }: { data: string }) => data) ?? json;
@@ -154,9 +158,12 @@ describe("a settled page", () => {
     expect(reads).toEqual(["tail"]);
   });
 
-  test("is purged by a trim, and by a deletion in either API", async () => {
+  test("is purged by a trim, also a snapshot's, and by a deletion in either API", async () => {
     await post("logs/a/trim", { before: 1 });
     expect(await cached(settled)).toMatchObject(problem(410, "trimmed"));
+    await cached("from=1&limit=1");
+    await saveSnapshot(2);
+    expect(await cached("from=1&limit=1")).toMatchObject(problem(410, "trimmed"));
     for (const path of ["logs/a", "stream/a"]) {
       await put("a", {});
       await cached("");
@@ -210,6 +217,119 @@ describe("a settled page", () => {
     await readsDuring(async () => cached(settled, "a", await signed({ prefix: "a" })));
     expect(api.nodes.asked.map(({ request }) => request.tenant)).toEqual(["a", "a"]);
   });
+});
+
+const streamReads = ["", "&live=long-poll", "&live=sse"].map(
+  (live) => `stream/a?offset=${formatOffset(0)}&cursor=1${live}`,
+);
+
+test("with a jurisdiction, no read reaches the cache", async () => {
+  begin(new Harness({ ...vars, JURISDICTION: "eu", REGIONS: "weur,eeur,weur" }));
+  const asked = vi.spyOn(cache, "fetch");
+  await put("a", { public: true });
+  await append("a", "0", "1");
+  await post("logs/a/close", {});
+  for (const token of [admin, {}]) {
+    for (const path of streamReads) expect((await get(path, token)).status).toBe(200);
+    for (const from of ["0", "snapshot"])
+      for (const Accept of ["application/json", events.Accept])
+        expect((await cached(`from=${from}`, "a", { ...token, Accept })).status).toBe(200);
+  }
+  expect(asked).not.toHaveBeenCalled();
+});
+
+test("a token in the query gets into no key of the cache, and no cache may keep its answers", async () => {
+  const asked = vi.spyOn(cache, "fetch");
+  const token = (await signed({ exp: Math.floor(Date.now() / 1_000) + 600 })).Authorization.slice(7);
+  await post("logs/a/close", {});
+  for (const path of streamReads) {
+    const { status, headers } = await get(`${path}&access_token=${token}`);
+    expect([status, headers.get("Cache-Control")]).toEqual([200, "no-store"]);
+  }
+  const { status, headers } = await cached(`access_token=${token}`, "a", events);
+  expect([status, headers.get("Cache-Control")]).toEqual([200, "no-store"]);
+  expect(asked).toHaveBeenCalled();
+  for (const [{ url, headers }] of asked.mock.calls) expect([url, ...headers].join()).not.toContain(token);
+});
+
+describe.each([
+  ["a token", admin],
+  ["a stranger", {}],
+])("a cached read from the snapshot, by %s,", (_, token) => {
+  const eventsAfter = async (id: string) =>
+    namesOfEvents((await cached("from=snapshot", "a", { ...token, ...events, "Last-Event-ID": id })).text);
+  beforeEach(async () => {
+    await put("a", { public: true });
+    await post("logs/a/close", {});
+  });
+
+  test("shares its page with the other readers", async () => {
+    await saveSnapshot(2);
+    const expected = { snapshot: { before: 2, json: 2 }, records: [{ seq: 2 }], next: 3 };
+    const reads = await readsDuring(async () => {
+      for (const _ of [1, 2]) {
+        const { json, headers } = await cached("from=snapshot&wait=9000", "a", token);
+        expect(json).toMatchObject(expected);
+        expect(headers.get("Cache-Control")).toBe("no-store");
+      }
+    });
+    expect(reads).toEqual(["snapshot"]);
+  });
+
+  test("has the same events as a fresh read", async () => {
+    expect(await eventsAfter("")).toBe("1 record 2 record 3 record caught-up 3 closed");
+    await saveSnapshot(2);
+    expect(await eventsAfter("")).toBe("2 snapshot 3 record caught-up 3 closed");
+    expect(await eventsAfter("2")).toBe("3 record caught-up 3 closed");
+    await saveSnapshot(3);
+    expect(await eventsAfter("")).toBe("3 snapshot caught-up 3 closed");
+  });
+
+  test("goes on after a trim with the snapshot that covers it, not with a cached one from before", async () => {
+    await losePurges();
+    await eventsAfter("");
+    await saveSnapshot(2);
+    expect(await eventsAfter("1")).toBe("2 snapshot 3 record caught-up 3 closed");
+    await saveSnapshot(3);
+    expect(await eventsAfter("1")).toBe("3 snapshot caught-up 3 closed");
+  });
+});
+
+test("cached events have caught up only after all pages that the log had at their start", async () => {
+  await saveSnapshot(1);
+  for (const _ of [1, 2]) await append("a", "x".repeat(600_000));
+  const answer = await api.request("GET", "/v1/logs/a/records?from=snapshot&consistency=cached", {
+    headers: { ...admin, ...events },
+  });
+  await append("a", "x".repeat(600_000));
+  await post("logs/a/close", {});
+  expect(namesOfEvents(await answer.text())).toBe(
+    "1 snapshot 2 record 3 record 4 record 5 record caught-up 6 record 6 closed",
+  );
+});
+
+test("a client without a token waits for the snapshot that covers a trim, if the cache has a page from before", async () => {
+  await put("a", { public: true });
+  const fetch = (url: string, init: RequestInit) =>
+    api.request("GET", url.slice(url.indexOf("/v1")), init as never);
+  const log = new Timberline({ url: "http://log.test", fetch }).log("a");
+  // The client's pause passes on the cache's clock.
+  const later = setTimeout;
+  const timers = vi.spyOn(globalThis, "setTimeout").mockImplementation(((run: () => void, ms: number) => {
+    if (ms !== FRESH_S * 1_000) return later(run, ms);
+    pass();
+    return later(run);
+  }) as never);
+  onTestFinished(() => timers.mockRestore());
+  const seen: unknown[] = [];
+  for await (const item of log.tail({ from: "snapshot", onCaughtUp: () => seen.push("caught up") })) {
+    if (seen.push(item.isSnapshot ? `before ${item.before}` : item.seq) > 1) continue;
+    await losePurges();
+    await append("a", "3", "4");
+    await saveSnapshot(4);
+    await post("logs/a/close", {});
+  }
+  expect(seen).toEqual([0, 1, 2, "caught up", "before 4", 4]);
 });
 
 describe("with real nodes", () => {
@@ -271,7 +391,6 @@ describe("with real nodes", () => {
 });
 
 describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
-  const events = { Accept: "text/event-stream" };
   beforeEach(async () => {
     if (how === "without") api.execution = undefined;
     await put("a", { public: true });
@@ -301,7 +420,7 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
 
   test("allows nothing else without a token", async () => {
     const reads = ["consistency=linearizable", "consistency=local", "min_index=1", "limit=10001"];
-    const paths = [...reads.map((query) => `/records?${query}`), "", "/export", "/consumers"];
+    const paths = [...reads.map((query) => `/records?${query}`), "", "/export", "/consumers", "/snapshot"];
     const asked = await readsDuring(async () => {
       for (const path of paths) expect((await get(`logs/a${path}`)).status).toBe(401);
       expect((await get("logs/a/records", { Upgrade: "websocket" })).status).toBe(401);
@@ -332,7 +451,7 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
     const shown = ({ status, text, headers }: Answered) => [status, text, [...headers]];
     const usual = await new Harness({ ...vars, PUBLIC_LOGS: "off" }).send("GET", "/v1/logs/a/records");
     for (const log of ["logs/secret", "logs/gone", "logs/none", "clusters/none/logs/a"])
-      for (const query of ["", "from=0", "from=9", "from=2&wait=9000"])
+      for (const query of ["", "from=0", "from=9", "from=snapshot", "from=2&wait=9000"])
         expect(shown(await get(`${log}/records?${query}`))).toEqual(shown(usual));
     for (const live of ["", "&live=sse", "&live=long-poll"])
       expect((await get(`stream/secret?offset=${formatOffset(9)}${live}`)).json).toEqual(usual.json);
@@ -352,6 +471,21 @@ test("a site's own login lets those it does not know read public logs", async ()
     ),
   ).toEqual([]);
   expect((await site.send("GET", "/log/v1/logs/b/records")).status).toBe(401);
+});
+
+test("MCP needs a token also for a public log, and a token for other logs reads it through the cache", async () => {
+  begin(new Harness({ ...vars, MCP: "on" }));
+  await put("a", { public: true });
+  await put("b", {});
+  const read = (log: string, headers = {}) => {
+    const params = { name: "read_log", arguments: { log } };
+    return api.sendJson("POST", "/mcp", { jsonrpc: "2.0", id: 1, method: "tools/call", params }, headers);
+  };
+  const other = await signed({ prefix: "c" });
+  expect(await read("a")).toMatchObject(problem(401, "unauthorized"));
+  expect((await read("a", other)).json.result.isError).toBe(false);
+  expect(await readsDuring(() => read("a", other))).toEqual([]);
+  for (const log of ["b", "none"]) expect((await read(log, other)).text).toContain("/problems/forbidden");
 });
 
 test("only a token that may read a log can make it public, and only if the operator allows it", async () => {

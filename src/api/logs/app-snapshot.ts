@@ -13,6 +13,7 @@ import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
 import { encodeRecords, type LogRecord } from "../../log/records.ts";
 import { toSeq } from "../../log/types.ts";
 import { binary, json, noLog, noWrite, queryWith, route } from "../../routing/api-route.ts";
+import { purge } from "../../routing/page-cache.ts";
 import { ask, carryOut, found, renew } from "../../routing/visit.ts";
 
 const putQuery = queryWith({
@@ -58,7 +59,10 @@ export const putSnapshot = route({
     const saved = await carryOut(at, { kind: "snapshot", name, before, value });
     // The snapshot is committed. So if the trim gets no answer, the problem must not say that nothing happened.
     const call = { ...at.call, mayHaveHappened: true } as const;
-    if (query.trim === "true") await carryOut({ ...at, call }, { kind: "trim", name, before });
+    if (query.trim === "true") {
+      await carryOut({ ...at, call }, { kind: "trim", name, before });
+      purge(c, name);
+    }
     return c.json({ before: saved.before, stored: saved.stored });
   },
 });
@@ -90,7 +94,8 @@ const foundOutput = z
 /** `GET …/logs/{log}/snapshot`. */
 export const getSnapshot = route({
   summary: "A log's snapshot",
-  description: "To get the records after it too, read them with `from=snapshot`.",
+  description:
+    "To get the records after it too, read them with `from=snapshot`. Only that read needs no token for a public log.",
   allows: "read",
   problems: noLog,
   params: logParams,

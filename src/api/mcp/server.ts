@@ -7,7 +7,7 @@ import { authenticate, type Grant } from "../../http/auth/auth.ts";
 import { credentialInHeader } from "../../http/auth/credential.ts";
 import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import { includesOrigin, originsOf } from "../../http/browsers/origins.ts";
-import { type AppEnv, isOpen, prefixOf } from "../../http/env.ts";
+import { type AppEnv, executionOf, isOpen, prefixOf } from "../../http/env.ts";
 import { mediaTypes, parseMediaType } from "../../http/media-type.ts";
 import { clusterName } from "../../http/parameters.ts";
 import { noRoom, paidBody, payers } from "../../http/payer.ts";
@@ -177,7 +177,8 @@ function asker(c: Context<AppEnv>, app: Hono<AppEnv>, grant: Grant, cluster: str
     for (const [name, value] of Object.entries(query))
       if (value !== undefined) target.searchParams.set(name, String(value));
     const headers = { ...init?.headers, ...(traceparent && { traceparent }) };
-    return app.fetch(new Request(target, { ...init, headers, signal, ...(cf && { cf }) }), env);
+    const request = new Request(target, { ...init, headers, signal, ...(cf && { cf }) });
+    return app.fetch(request, env, executionOf(c));
   };
 }
 
