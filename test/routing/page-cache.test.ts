@@ -1,3 +1,6 @@
+import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { SignJWT } from "jose";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
@@ -7,6 +10,7 @@ import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { Subscriber } from "../../src/node/reading/replica.ts";
 import { CROWD } from "../../src/node/requests/serve-query.ts";
 import { toIndex } from "../../src/raft/types.ts";
+import { CachedReader } from "../../src/routing/cached-reader.ts";
 import { FRESH_S, SETTLED_S } from "../../src/routing/page-cache.ts";
 import type { Nodes } from "../../src/routing/world.ts";
 import { formatOffset } from "../../src/streams/headers.ts";
@@ -306,6 +310,28 @@ test("cached events have caught up only after all pages that the log had at thei
   expect(namesOfEvents(await answer.text())).toBe(
     "1 snapshot 2 record 3 record 4 record 5 record caught-up 6 record 6 closed",
   );
+});
+
+test("cached events keep no page that they have sent, because no tenant's share counts that memory", async () => {
+  await put("a", { public: true });
+  const pages: WeakRef<Page>[] = [];
+  const { page } = CachedReader.prototype;
+  // A spy would keep the pages.
+  CachedReader.prototype.page = async function (...asked) {
+    const found = await page.apply(this, asked);
+    pages.push(new WeakRef(found.page));
+    return found;
+  };
+  onTestFinished(() => {
+    CachedReader.prototype.page = page;
+  });
+  const reader = (await api.request("GET", "/v1/logs/a/records", { headers: events })).body?.getReader();
+  while (pages.length < 2) await reader?.read();
+  await setImmediate();
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc")();
+  expect(pages.map((one) => one.deref())).toEqual([undefined, undefined]);
+  await reader?.cancel();
 });
 
 test("a client without a token waits for the snapshot that covers a trim, if the cache has a page from before", async () => {

@@ -6,6 +6,7 @@ import { nullIfProblem, Problem } from "../../http/problem.ts";
 import { pageHeaders, streamOf } from "../../http/records-out/page-response.ts";
 import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
 import { invalidParameter } from "../../http/validation.ts";
+import { concat } from "../../log/bytes.ts";
 import type { Settings } from "../../log/types.ts";
 import type { FoundPage, PageReader, Pages } from "../../routing/page-reader.ts";
 import { lastsWithin, renew, type Visit, waitWithin } from "../../routing/visit.ts";
@@ -61,22 +62,39 @@ type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pa
 /** As `followByEvents`, by long polls through the cache. The events end when a poll fails: a new request then learns why. */
 export function followThroughCache(followed: Paged, world: World): Promise<Response> {
   const { c, reader, expiresAt } = followed;
-  async function* chunks({ page: first }: FoundPage, silenceMs: number, firstId: number | null) {
-    yield utf8.encode(preamble(firstId));
-    let hasCaughtUp = false;
-    for (let page: Page | null = first; page?.log === first.log; ) {
-      yield isEmpty(page) && !page.snapshot
-        ? utf8.encode(signOfLife)
-        : (formats.events.records(ONLY_TAIL, page).message as Uint8Array);
-      if (!hasCaughtUp && page.next >= first.tail) yield formats.events.caughtUp?.(page.next) as Uint8Array;
-      hasCaughtUp ||= page.next >= first.tail;
-      if (isEnd(page)) yield formats.events.end(ONLY_TAIL, { kind: "closed" }, page) as Uint8Array;
-      const waitMs = Math.min(silenceMs, (expiresAt ?? Infinity) - world.now());
-      if (isEnd(page) || waitMs <= 0) return;
-      page = await reader.follow(page.next, waitMs).catch(nullIfProblem);
+  return eventsResponse(followed, ({ page: first }, silenceMs, firstId) => {
+    const { log } = first;
+    let catchUpTo: number = first.tail;
+    // No page is kept once it is sent: the tenant's share of the memory counts only bytes that wait for their reader.
+    const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
+    /** Makes the events of a page. Returns where the next page begins; null: the events end. */
+    const add = (page: Page | null): number | null => {
+      if (page?.log !== log) return null;
+      const hasCaughtUp = page.next >= catchUpTo;
+      if (hasCaughtUp) catchUpTo = Infinity;
+      ready.push(...eventsOf(page, hasCaughtUp));
+      return isEnd(page) ? null : page.next;
+    };
+    async function* chunks(next: number | null) {
+      while (ready.length > 0) {
+        yield concat(ready.splice(0));
+        const waitMs = Math.min(silenceMs, (expiresAt ?? Infinity) - world.now());
+        if (next !== null && waitMs > 0)
+          next = await reader.follow(next, waitMs).catch(nullIfProblem).then(add);
+      }
     }
-  }
-  return eventsResponse(followed, (...start) => paidPages(c.req.raw, streamOf(chunks(...start), 0), "end"));
+    return paidPages(c.req.raw, streamOf(chunks(add(first)), 0), "end");
+  });
+}
+
+/** The events that a node would send for a page. */
+function eventsOf(page: Page, hasCaughtUp: boolean): readonly Uint8Array[] {
+  const { records, caughtUp, end } = formats.events;
+  return [
+    isEmpty(page) && !page.snapshot ? utf8.encode(signOfLife) : records(ONLY_TAIL, page).message,
+    hasCaughtUp && caughtUp?.(page.next),
+    isEnd(page) && end(ONLY_TAIL, { kind: "closed" }, page),
+  ].filter((event) => event instanceof Uint8Array);
 }
 
 async function eventsResponse(
