@@ -121,6 +121,15 @@ test("the list has every tenant with limits once, over several pages", async () 
   expect(listed).toEqual(prefixes.slice(1));
 });
 
+test("a log that has only a snapshot left is not made public without a yes", async () => {
+  const log = admin.log("cart");
+  await log.create();
+  await log.append({ json: 1 });
+  await log.saveSnapshot(1, { json: 1 }, { trim: true });
+  expect((await program.run("logs", "create", "cart", "--public")).stderr).toContain("--yes");
+  expect(await log.describe()).toMatchObject({ public: false });
+});
+
 test("strangers follow a public log through the cache, and its nodes serve them as one", async () => {
   expect(await run("logs", "create", "news", "--public")).toContain("everybody can read");
   const [followers, polls] = [50, new Set<string>()];

@@ -72,8 +72,8 @@ export const logs = group("List, create, change and delete logs.", {
       const kept = retentionText(found.retention);
       const warning = `${name} exists, and keeps ${kept}. With a limit of ${retentionText(retention)} it drops older records, for good.`;
       if (mayDrop(found, retention)) await confirm(warning, yes);
-      if (isPublic && !found.public && found.tail > found.earliest)
-        await confirm(`${name} exists, and has records. This lets everybody read them.`, yes);
+      if (isPublic && !found.public && !found.created)
+        await confirm(`${name} exists. This lets everybody read its records and its snapshot.`, yes);
       const now = Object.keys(rules).length === 0 ? found : await log.create({ ...fixed, ...rules });
       const before = retentionText(now.retention) === kept ? "" : ` Until now it kept ${kept}.`;
       const what = found.created ? "Created." : `It existed already.${before}`;
