@@ -49,7 +49,7 @@ const publish = (log: Log, { public: isPublic }: LogDescription): Change => ({
   name: isPublic ? "Make private" : "Make public",
   says: isPublic
     ? "Within two seconds, reading this log needs a token again."
-    : "Everybody who knows its address can read all records of this log, without a token.",
+    : "Everybody who knows its address can read this log's records and its snapshot, without a token.",
   run: () => log.create({ public: !isPublic }),
 });
 

@@ -136,11 +136,12 @@ function Search({ place, prefix, go }: SearchProps) {
   );
 }
 
-const nameOf = ({ name, fork, closed }: ListedLog) => (
+const nameOf = ({ name, fork, closed, public: isPublic }: ListedLog) => (
   <>
     <LogLink to={name} />
     {fork && <span class="tag">fork</span>}
     {closed && <span class="tag">closed</span>}
+    {isPublic && <span class="tag">public</span>}
   </>
 );
 

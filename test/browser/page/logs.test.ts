@@ -14,7 +14,7 @@ test("the list has the logs a page at a time, with one request for each, and fin
   await Promise.all(["orders", ...names].map((name) => client.log(name).create()));
   const log = client.log("orders");
   await log.append([{ data: "a" }, { data: "b" }]);
-  await log.create({ retention: { records: 1_000 } });
+  await log.create({ retention: { records: 1_000 }, public: true });
   await log.close();
 
   const opened = await openView(browser, cluster.url, "logs");
@@ -56,7 +56,7 @@ test("the list has the logs a page at a time, with one request for each, and fin
   await search.fill("ORD");
   await rows(1);
   expect(await row("orders").getByRole("cell").allTextContents()).toMatchObject({
-    ...{ 0: "ordersclosed", 1: "2", 4: "1,000 records" },
+    ...{ 0: "ordersclosedpublic", 1: "2", 4: "1,000 records" },
   });
   await expectSound(opened);
   await search.fill("11");
