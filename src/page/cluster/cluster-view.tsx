@@ -41,7 +41,7 @@ export function ClusterView() {
       <div class="row">
         <h1 class="grow">
           Cluster {whole?.name}
-          {whole?.jurisdiction && `, in the jurisdiction ${whole.jurisdiction}`}
+          {whole?.jurisdiction && `, in the ${whole.jurisdiction.toUpperCase()}`}
         </h1>
         {whole?.groups === undefined && actions}
       </div>

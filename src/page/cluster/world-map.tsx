@@ -82,6 +82,9 @@ export function WorldMap({ status: { members, leader } }: { readonly status: Clu
     const aside = before * (member.region === "weur" ? -apart : apart);
     return { member, x: longitude - west + step + aside, y: north - latitude + step };
   });
+  // The round trips of close neighbours would touch, so every second one stands above its node.
+  const isAbove = (x: number, y: number): boolean =>
+    placed.filter((other) => other.y === y && other.x < x).length % 2 === 1;
   const centre = placed.find(({ member }) => member.id === leader);
   return (
     <svg class="box map" viewBox="24 0 340 138" role="img" aria-label={inWords(members, leader)}>
@@ -98,7 +101,7 @@ export function WorldMap({ status: { members, leader } }: { readonly status: Clu
           <text x={x} y={y + 2.6}>
             {member.id}
           </text>
-          <text class="way" x={x} y={y + 13}>
+          <text class={isAbove(x, y) ? "way above" : "way"} x={x} y={y + 13}>
             {roundTripOf(member)}
           </text>
         </g>
