@@ -21,7 +21,7 @@ export function serve(
       return new Response(readFileSync("page.js"), {
         headers: { "Content-Type": "text/javascript", "Cache-Control": "max-age=600" },
       });
-    const saved = JSON.stringify(await load(`chats/guest/chat-${url.searchParams.get("id")}`));
+    const saved = JSON.stringify(await load(`chats/user-guest/chat-${url.searchParams.get("id")}`));
     const page = `<!doctype html><link rel="icon" href="data:,"><main></main>
       <script id="saved" type="application/json">${saved}</script><script type="module" src="page.js"></script>`;
     return new Response(page, { headers: { "Content-Type": "text/html" } });
