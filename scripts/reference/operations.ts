@@ -122,13 +122,13 @@ function exampleOfPlace([method, path, operation]: Place): readonly string[] {
 
 const block = (language: string, text: string): string => `\`\`\`${language}\n${text}\n\`\`\``;
 
-/** With the examples of the parameters in the path, and of those in the query that a deletion needs. */
+/** With the examples of the parameters in the path, and of those in the query that the request needs. A deletion needs all of them. */
 function urlOf(method: string, path: string, parameters: readonly Parameter[]): string {
   const filled = path.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
     String(parameters.find((parameter) => parameter.name === name)?.schema.example ?? 1),
   );
-  const query = parameters.flatMap(({ name, in: where, schema }) =>
-    method === "DELETE" && where === "query" && schema.example !== undefined
+  const query = parameters.flatMap(({ name, in: where, required, schema }) =>
+    (required || method === "DELETE") && where === "query" && schema.example !== undefined
       ? [`${name}=${schema.example}`]
       : [],
   );
