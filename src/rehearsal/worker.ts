@@ -15,7 +15,7 @@ import { abortNode, linkTo, pathOf, paths } from "../transport/calls.ts";
 import usual, { TimberlineNode as UsualNode } from "../worker.ts";
 import { type ProbeOrder, perform, probedLog, trialPaths } from "./protocol.ts";
 
-export { TimberlineDeliverer } from "../worker.ts";
+export { TimberlineCache, TimberlineDeliverer } from "../worker.ts";
 
 interface TrialEnv extends Env {
   readonly PROBES: DurableObjectNamespace;

@@ -180,7 +180,10 @@ const trialConfig = {
     code_update_strategy: { mode: "deferred", max_delay: 30 },
     bindings: Object.entries(trialObjects).map(([name, className]) => ({ name, class_name: className })),
   },
-  exports: Object.fromEntries(
-    Object.values(trialObjects).map((name) => [name, { type: "durable-object", storage: "sqlite" }]),
-  ),
+  exports: {
+    ...Object.fromEntries(
+      Object.values(trialObjects).map((name) => [name, { type: "durable-object", storage: "sqlite" }]),
+    ),
+    TimberlineCache: { type: "worker", cache: { enabled: true } },
+  },
 };
