@@ -19,7 +19,7 @@ import { ask, carryOut, found, renew } from "../../routing/visit.ts";
 const putQuery = queryWith({
   before: naturalParameter().openapi({
     description: "The body is the state that the records before this one result in.",
-    example: 2,
+    example: 1,
   }),
   trim: z.enum(["true", "false"]).default("false").openapi({
     description: "Then drop the records before `before`. That can't be undone.",
@@ -32,7 +32,7 @@ const savedOutput = z
     before: z.int().min(0).describe("The place of the log's snapshot now."),
     stored: z.boolean().describe("False: the log had a snapshot at this place or a later one, and keeps it."),
   })
-  .openapi("SnapshotSaved", { example: { before: 2, stored: true } });
+  .openapi("SnapshotSaved", { example: { before: 1, stored: true } });
 
 /** `PUT …/logs/{log}/snapshot`. It needs `admin`, as a trim does: a snapshot may be all that is left of the records before it. */
 export const putSnapshot = route({
@@ -46,7 +46,7 @@ export const putSnapshot = route({
   content: {
     required: true,
     content: {
-      [mediaTypes.json]: { schema: { description: "Any JSON value.", example: { count: 2 } } },
+      [mediaTypes.json]: { schema: { description: "Any JSON value.", example: { count: 1 } } },
       [mediaTypes.raw]: binary("Bytes."),
       "*/*": binary("Any other type: a text if the body is UTF-8, else bytes."),
     },
@@ -88,7 +88,7 @@ async function stateIn(request: Request): Promise<LogRecord> {
 const foundOutput = z
   .object({ snapshot: z.union([snapshotOutput, z.null()]).describe("Null: the log has none.") })
   .openapi("SnapshotFound", {
-    example: { snapshot: { before: 2, timestamp: 1767225600000, json: { count: 2 } } },
+    example: { snapshot: { before: 1, timestamp: 1767225600000, json: { count: 1 } } },
   });
 
 /** `GET …/logs/{log}/snapshot`. */
