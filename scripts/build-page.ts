@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
@@ -26,8 +26,13 @@ export function buildPage(): void {
     ([name, value]) => `export const ${name} = ${JSON.stringify(value)};\n`,
   );
   mkdirSync(`${root}/dist/page`, { recursive: true });
-  writeFileSync(`${root}/dist/page/files.js`, lines.join(""));
-  writeFileSync(`${root}/dist/page/files.d.ts`, types);
+  replace(`${root}/dist/page/files.js`, lines.join(""));
+  replace(`${root}/dist/page/files.d.ts`, types);
+}
+
+/** Writes a file only if it differs, because another program may be reading it. */
+function replace(path: string, text: string): void {
+  if (!existsSync(path) || readFileSync(path, "utf8") !== text) writeFileSync(path, text);
 }
 
 /**

@@ -3,7 +3,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 /** These take minutes, and mostly wait. So they run beside the tests that only compute. */
 const longest = ["chaos/chaos", "client/runtimes/runtimes"];
 
-/** These take a minute or more. One that started late would keep the run going while the other workers have nothing to do. */
+/** These take half a minute or more. One that started late would keep the run going while the other workers have nothing to do. */
 const long = [
   "conformance/conformance",
   "docs/docs",
@@ -17,6 +17,7 @@ const long = [
   "cli/append-read",
   "cluster/start",
   "cli/commands",
+  "docs/agents",
 ];
 
 /** Starts the long files early. The files of `core` stay together, because a process is kept only for a next file of that project. */
