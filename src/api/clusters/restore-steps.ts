@@ -33,7 +33,7 @@ async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<num
   let left = steps;
   for (let turn = 1; left[0] !== undefined; turn += 1) {
     const fork = left.findIndex(({ step }) => step.kind === "begin" && step.fork !== null);
-    // A step that no group has taken in so many turns goes alone. That ends even if its name leads in a circle.
+    // After `turnsMax` turns, a step is sent alone. Then it gets an answer, even if its name leads in a circle.
     if (fork === 0 || turn > turnsMax) {
       await carryOut(at, left[0]);
       left = left.slice(1);

@@ -1,3 +1,4 @@
+import { viewOf } from "../../log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../log/limits.ts";
 import { BatchWriter, encodeRecords, type LogRecord, recordBytes } from "../../log/records.ts";
 import { decodeText, isUtf8, parseJson, readBody } from "../body.ts";
@@ -199,7 +200,7 @@ function framedBatch(body: Uint8Array): SentBatch {
 
 /** The lengths of the records. Overwrites them with zeros, so that one check of the body shows whether all records are UTF-8. */
 function takeSizes(body: Uint8Array): readonly number[] {
-  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  const view = viewOf(body);
   const sizes: number[] = [];
   for (let at = 0; at < body.length; ) {
     if (sizes.length === BATCH_RECORDS_MAX) throw tooMany();

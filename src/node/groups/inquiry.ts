@@ -5,7 +5,7 @@ import type { NodeParts } from "../host.ts";
 
 /**
  * Lets the leader of a new group ask the old group how their split has ended (decision 25). An operator may have given the new group
- * up while it was away, and the old group calls nobody after that. Any node of the old group can answer, even in its sleep.
+ * up while it was away, and the old group does not tell it later. Any node of the old group can answer, even in its sleep.
  */
 export class Inquiry {
   readonly #parts: NodeParts;
