@@ -166,7 +166,8 @@ export class Node {
       const member = this.#member;
       const born = member && {
         members: membersOf(committedConfiguration(member.raft.state)),
-        hasCommitted: member.raft.state.commitIndex > member.splits.bornAt,
+        // With a damaged step, the node can't tell its own group's entries from those that it was born with.
+        hasCommitted: !member.splits.isDamaged && member.raft.state.commitIndex > member.splits.bornAt,
         cuts: member.splits.cuts,
       };
       answer({ kind: "found", state, upTo, ...born });

@@ -156,6 +156,21 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     expect(newNodes.map((node) => isBorn(fleet, node))).toEqual([true, false, false]);
   });
 
+  test("the upper half comes back also if the only born node has a damaged step", () => {
+    vi.spyOn(console, "error").mockReturnValue();
+    const fleet = filled();
+    splitWithout(fleet, ["main/3", "main~8/2", "main~8/3"]);
+    fleet.until(() => isBorn(fleet, "main~8/1"));
+    damage(fleet, "main~8/1", "planned");
+    recover(fleet, ["main~8/2", "main~8/3"]);
+    fleet.pass(3_000);
+    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
+    fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
+    fleet.until(() => stepOf(fleet, "main/3") === undefined);
+    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    vi.restoreAllMocks();
+  });
+
   test("the upper half stays with a born node, even if the others seem never to have been born", () => {
     const fleet = filled();
     splitWithout(fleet, ["main/3", "main~8/3"]);
