@@ -2,7 +2,7 @@ import type { Message } from "../raft/messages.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { Storage } from "../storage/contract.ts";
+import type { Intact, Storage } from "../storage/contract.ts";
 import type { Ballast } from "../storage/database.ts";
 import type { Answer, NodeAddress, Request } from "../transport/protocol.ts";
 import type { Splits } from "./groups/splits.ts";
@@ -50,6 +50,8 @@ export interface NodeParts {
   /** Unlike the host's storage, this one also shows the entries that the current cycle has not written yet. */
   readonly storage: Storage;
   readonly splits: Splits;
+  /** Every read that decodes a row runs in this. A chore then skips the damaged log, and goes on with the others. */
+  readonly intact: Intact;
   /** Runs an input in the next cycle. */
   readonly enter: (input: () => void) => void;
   /** Milliseconds on the clock of `raft`. */

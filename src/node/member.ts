@@ -8,7 +8,7 @@ import { Raft } from "../raft/raft.ts";
 import { mayTrail, type Persist } from "../raft/ready.ts";
 import type { NodeId } from "../raft/types.ts";
 import { lowered, softInvariants } from "../soft-invariant.ts";
-import type { Boot, Write } from "../storage/contract.ts";
+import type { Boot, Intact, Write } from "../storage/contract.ts";
 import { WriteBehind } from "../storage/write-behind.ts";
 import { costMs, Pace } from "../transport/pace.ts";
 import type { Answer, Request } from "../transport/protocol.ts";
@@ -106,7 +106,7 @@ export class Member {
     const { id, region, configuration, configurationIndex } = boot.identity;
     const ranked = { ...options, ...rankIn(options.leaderRegions, region) };
     const random = (): number => host.random();
-    const intact: Scrubber["intact"] = (read) => this.#scrubber.intact(read);
+    const intact: Intact = (read) => this.#scrubber.intact(read);
     this.#log = new RecentEntries(storage, intact);
     const base = { configuration, index: configurationIndex };
     const stored = { hardState, sleepMark, lastIndex, lastTerm, snapshot };
@@ -120,20 +120,21 @@ export class Member {
       raft,
       storage,
       splits: this.splits,
+      intact,
       enter: (input) => this.#enter(input),
       now: () => this.now(),
     };
     this.placement = new Placement(raft, options, this.now());
     this.#scrubber = new Scrubber(node, options.heartbeatMs);
     const pace = this.#openPace(options);
-    this.replica = new Replica(node, new PartCache(host.archive, pace), this.#scrubber, pace);
+    this.replica = new Replica(node, new PartCache(host.archive, pace), pace);
     const notes = parseNotes(boot.notes);
     this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, notes);
     this.#compaction = new Compaction(node, options);
     const propose = (entry: LogEntry): boolean => this.#proposeStep(entry);
     this.splitter = new Splitter({ ...node, identity: boot.identity, propose }, options);
     this.growth = new Growth(node, options.split, this.#storageLimit, notes);
-    this.#sweeper = new Sweeper(raft, storage, notes);
+    this.#sweeper = new Sweeper(node, notes);
     this.#archiving = this.#openArchive(node, options, notes);
     this.#notifier = new Notifier(node, notes);
     this.#briefWake = new BriefWake(raft, host, options.heartbeatMs, () => this.armAlarm());
@@ -149,7 +150,6 @@ export class Member {
       placement: this.placement,
       counters: this.counters,
       waiting: this.#waiting,
-      intact: this.#scrubber.intact,
       storageLimit: this.#storageLimit,
       notifier: this.#notifier,
       splitter: this.splitter,
@@ -297,7 +297,7 @@ export class Member {
     const { archive: store } = this.#host;
     if (store === null) return [];
     const propose = (entry: LogEntry): boolean => this.#proposeOwn(entry);
-    const parts = { ...node, store, propose, intact: this.#scrubber.intact };
+    const parts = { ...node, store, propose };
     return [new Archiver(parts, archive, notes), new Reclaimer(parts, archive, notes)];
   }
 

@@ -206,3 +206,6 @@ export function takeWithin<T>(
 export function recordsFrom(from: number, batch: { readonly start: number; readonly count: number }): number {
   return batch.start + batch.count - Math.max(batch.start, from);
 }
+
+/** The result of `read`. Null: it met a damaged row, which will be repaired. */
+export type Intact = <T>(read: () => T) => T | null;

@@ -56,7 +56,7 @@ export function page(from: PageQuery["from"], waitMs = 0): QueryRequest {
 /** A node that leads: alone, or with two others of whom node 2 answers when it is told to. */
 export class Leader {
   readonly host = new FakeHost();
-  readonly node: Node;
+  node: Node;
 
   constructor(
     voters: readonly number[],

@@ -15,7 +15,6 @@ import type { LogView } from "../../log/view.ts";
 import { type Index, type Term, toIndex } from "../../raft/types.ts";
 import { toStoredBatch } from "../../storage/row.ts";
 import { Looks, type Notes } from "../chores/notes.ts";
-import type { Scrubber } from "../chores/scrubber.ts";
 import type { NodeParts, ObjectStore } from "../host.ts";
 
 /** By how many parts a volume may exceed `volumeBytes`. Entries are larger than their records. */
@@ -40,7 +39,6 @@ export interface ArchiveOptions {
 /** What the archiver and the reclaimer need from their node. */
 export interface ArchiveParts extends NodeParts {
   readonly store: ObjectStore;
-  readonly intact: Scrubber["intact"];
   /** Proposes an entry. False: the leader accepts no more. */
   readonly propose: (entry: LogEntry) => boolean;
 }
@@ -132,10 +130,10 @@ export class Archiver {
 
   #spanOf(name: string, view: LogView): Due | null {
     const life = view.life(name);
-    const { raft, splits } = this.#parts;
+    const { raft, splits, intact } = this.#parts;
     if (life === null || life.deleted || !holds(splits.slotsAt(raft.state.lastIndex), life)) return null;
     const subject = { life, tail: view.tail(life.id), view, now: this.#parts.host.now() };
-    const span = nextVolume(subject, this.#options.rule, this.#options.volumeBytes);
+    const span = intact(() => nextVolume(subject, this.#options.rule, this.#options.volumeBytes));
     return span && { ...span, slot: slotOfLife(life) };
   }
 
@@ -169,8 +167,8 @@ export class Archiver {
   }
 
   #write({ slot, log, from, until, term, upTo, parts, pieces }: Draft): void {
-    const { storage, store } = this.#parts;
-    const bytes = storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
+    const { storage, store, intact } = this.#parts;
+    const bytes = intact(() => storage.view(upTo).batchAt(log, until - 1))?.bytes ?? 0;
     const timestamp = parts.at(-1)?.timestamp ?? 0;
     const volume = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, parts };
     store.put(nameOf(log, volume), concat(pieces), () => this.#verify(log, volume, 0, 0));
@@ -192,11 +190,11 @@ export class Archiver {
 
   /** A volume's name has a term. Only that term's leader may propose the entry: other leaders treat the object as an orphan. */
   #commit(log: LogId, volume: Volume): void {
-    const { raft, storage, propose } = this.#parts;
+    const { raft, storage, intact, propose } = this.#parts;
     const { role, currentTerm, lastIndex } = raft.state;
     this.#end(0);
     if (role.name !== "leader" || currentTerm !== volume.term) return;
-    const entry = archival(log, volume, storage.view(lastIndex), this.#parts.host.now());
+    const entry = intact(() => archival(log, volume, storage.view(lastIndex), this.#parts.host.now()));
     if (entry === null) return;
     // The cluster may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepMark !== null;

@@ -107,7 +107,7 @@ export class Reclaimer {
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
-    const { storage } = this.#parts;
+    const { storage, intact } = this.#parts;
     const index = this.#heldByAll();
     if (index === null) return [];
     const term = storage.term(index);
@@ -115,7 +115,7 @@ export class Reclaimer {
     const view = storage.view(index);
     const known = new Map<LogId, number>();
     const slots = this.#parts.splits.slotsAt(index);
-    return names.filter((name) => isObsolete(name, view, index, term, known, slots));
+    return names.filter((name) => intact(() => isObsolete(name, view, index, term, known, slots)));
   }
 
   /**

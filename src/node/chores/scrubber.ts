@@ -1,7 +1,7 @@
 import { membersOf } from "../../raft/configuration.ts";
 import { isIntact } from "../../raft/messages.ts";
 import { type Entry, type Index, type NodeId, toIndex } from "../../raft/types.ts";
-import { type RowPlace, StorageError } from "../../storage/contract.ts";
+import { type Intact, type RowPlace, StorageError } from "../../storage/contract.ts";
 import { hasLostRecords } from "../../storage/row.ts";
 import type { QueryRequest } from "../../transport/protocol.ts";
 import type { NodeParts } from "../host.ts";
@@ -64,8 +64,7 @@ export class Scrubber {
     console.error(`entry ${index} is damaged here, and needs the copy of another member.${where}`);
   }
 
-  /** The result of `read`. Null: it met a damaged row, which will be repaired. */
-  readonly intact = <T>(read: () => T): T | null => {
+  readonly intact: Intact = (read) => {
     try {
       return read();
     } catch (error) {

@@ -7,12 +7,9 @@ import type { Identity } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
-import type { Storage } from "../../storage/contract.ts";
+import type { Intact, Storage } from "../../storage/contract.ts";
 import { toLogEntry } from "../../storage/row.ts";
 import type { Pulled, PullQuery, Request } from "../../transport/protocol.ts";
-
-/** As `Scrubber.intact`. */
-type Intact = <T>(read: () => T) => T | null;
 
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
@@ -120,7 +117,7 @@ export class Splits {
     return this.all.find(({ at }) => at === this.#first.from);
   }
 
-  /** The entry with which this group began, if it was split off; else 0. */
+  /** The entry with which this group began, if it was split off; else 0. It is also 0 while a step is damaged. */
   get bornAt(): Index {
     const { own } = this;
     return toIndex(own === undefined ? 0 : own.steps.split + 1);

@@ -2,8 +2,7 @@ import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../log/ty
 import type { Life, LogView, ProducerBatch, Tail } from "../../log/view.ts";
 import type { Persist } from "../../raft/ready.ts";
 import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
-import { type Storage, takeWithin } from "../../storage/contract.ts";
-import type { Scrubber } from "../chores/scrubber.ts";
+import { type Intact, type Storage, takeWithin } from "../../storage/contract.ts";
 
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
 const bytesMax = 1_048_576;
@@ -17,11 +16,11 @@ const unsentBytesMax = 4_194_304;
  */
 export class RecentEntries implements LogReader {
   readonly #storage: LogReader;
-  readonly #intact: Scrubber["intact"];
+  readonly #intact: Intact;
   #entries: Entry[] = [];
   #bytes = 0;
 
-  constructor(storage: LogReader, intact: Scrubber["intact"]) {
+  constructor(storage: LogReader, intact: Intact) {
     this.#storage = storage;
     this.#intact = intact;
   }

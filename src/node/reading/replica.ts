@@ -4,12 +4,11 @@ import type { LogView } from "../../log/view.ts";
 import { isMember } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index } from "../../raft/types.ts";
-import type { Storage } from "../../storage/contract.ts";
+import type { Intact, Storage } from "../../storage/contract.ts";
 import type { Pace } from "../../transport/pace.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../transport/protocol.ts";
 import type { PartCache, PartsReader } from "../archive/part-cache.ts";
 import type { PartsMissing } from "../archive/reading.ts";
-import type { Scrubber } from "../chores/scrubber.ts";
 import type { Splits } from "../groups/splits.ts";
 import type { NodeParts } from "../host.ts";
 import { resultOf } from "./queries.ts";
@@ -28,16 +27,16 @@ export class Replica {
   readonly #storage: Storage;
   readonly #splits: Splits;
   readonly #cache: PartCache;
-  readonly #scrubber: Scrubber;
+  readonly #intact: Intact;
   #last: { readonly upTo: Index; readonly view: LogView } | null = null;
 
-  constructor({ raft, storage, splits }: NodeParts, cache: PartCache, scrubber: Scrubber, pace: Pace) {
+  constructor({ raft, storage, splits, intact }: NodeParts, cache: PartCache, pace: Pace) {
     this.pace = pace;
     this.#raft = raft;
     this.#storage = storage;
     this.#splits = splits;
     this.#cache = cache;
-    this.#scrubber = scrubber;
+    this.#intact = intact;
   }
 
   /** Whether the node was removed, and so does not learn of new commits. */
@@ -86,7 +85,7 @@ export class Replica {
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
     if (this.#splits.isDamaged) return null;
-    return this.#scrubber.intact(() =>
+    return this.#intact(() =>
       query.kind === "pull"
         ? this.#splits.pulled(query, upTo)
         : resultOf(query, this.#storage, upTo, this.#cache, this.#splits.slotsAt(upTo), this.#view(upTo)),

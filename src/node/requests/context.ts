@@ -14,7 +14,6 @@ import type {
 } from "../../transport/protocol.ts";
 import type { Notifier } from "../chores/notifier.ts";
 import type { Placement } from "../chores/placement.ts";
-import type { Scrubber } from "../chores/scrubber.ts";
 import type { StorageLimit } from "../chores/storage-limit.ts";
 import type { Growth } from "../groups/growth.ts";
 import type { Splitter } from "../groups/splitter.ts";
@@ -56,7 +55,6 @@ export interface Caller {
 /** The parts of the node that requests go through. */
 export interface MemberParts extends NodeParts {
   readonly replica: Replica;
-  readonly intact: Scrubber["intact"];
   readonly storageLimit: StorageLimit;
   readonly pace: Pace;
   readonly quotas: Quotas;
