@@ -360,15 +360,13 @@ describe("a tenant", () => {
   });
 });
 
-test("a name that leads in a circle after a recovery has no log, and a new log of that name gets a clear problem", async () => {
-  await put(otherHigh);
+/** The first group splits, and only node 3 survives. It knows the plan, but not what `missed` has done before the step `split`. */
+async function recoverWithout(missed: () => Promise<void>): Promise<void> {
   for (const node of newNodes) nodes.down.add(node);
   nodes.fleet.ask("main/1", { kind: "split" });
   nodes.fleet.pass(200);
-  // Node 3 knows the plan, but not that the name has then passed to the lower half.
   nodes.down.add("main/3");
-  await api.send("DELETE", `/v1/logs/${otherHigh}`);
-  expect((await fork(otherHigh, low)).status).toBe(201);
+  await missed();
   nodes.down.clear();
   nodes.fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
   nodes.fleet.until(() => nodes.stepAt("main/1") === "clearing");
@@ -376,6 +374,21 @@ test("a name that leads in a circle after a recovery has no log, and a new log o
   nodes.loseMajority();
   await recover();
   nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
+}
+
+test("a name whose first log a recovery has lost leads in a circle once a fork in the new group asks for it", async () => {
+  await recoverWithout(async () => expect((await put(otherLow)).status).toBe(201));
+  expect(await fork(otherLow, high)).toMatchObject(problem(409, "name-taken"));
+  expect(await api.read(otherLow)).toMatchObject(problem(404, "log-not-found"));
+  expect(await put(otherLow)).toMatchObject(problem(409, "name-taken"));
+});
+
+test("a name that leads in a circle after a recovery has no log, and a new log of that name gets a clear problem", async () => {
+  await put(otherHigh);
+  await recoverWithout(async () => {
+    await api.send("DELETE", `/v1/logs/${otherHigh}`);
+    expect((await fork(otherHigh, low)).status).toBe(201);
+  });
   expect(await api.read(otherHigh)).toMatchObject(problem(404, "log-not-found"));
   expect(await api.appendRecords(otherHigh, { data: "x" })).toMatchObject(problem(404, "log-not-found"));
   expect(await put(otherHigh)).toMatchObject(problem(409, "name-taken"));

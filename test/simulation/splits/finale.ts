@@ -62,11 +62,12 @@ export class Finale {
     return names instanceof Problem ? `the list fails with ${names.kind}` : null;
   }
 
-  /** Reads every log whole, also from the archive. The oracle compares each page with its ledger. */
+  /** Reads every log whole, also from the archive. The oracle compares each page with its ledger. A name in a circle must stay refused. */
   async #unread(): Promise<string | null> {
     const { network, histories } = this.#ground;
     const { oracle } = network;
-    for (const name of new Set(oracle.ledgers.flatMap((ledger) => ledger.names))) {
+    const names = [...new Set(oracle.ledgers.flatMap((ledger) => ledger.names))];
+    for (const name of names) {
       for (let seq: number | null = 0; seq !== null; ) {
         const answer: Found<PageQuery> | Problem = await this.#isolate.query(
           pageQuery(name, { at: "seq", seq }),
@@ -76,7 +77,8 @@ export class Finale {
         seq = page.kind === "page" && !page.complete ? page.next : null;
       }
     }
-    for (const { name } of histories.all()) {
+    const inCircles = names.filter((name) => oracle.leadsInCircle(name));
+    for (const name of [...histories.all().map(({ name }) => name), ...inCircles]) {
       const outcome = await this.#isolate.command(createCommand(name));
       if (outcome instanceof Problem && outcome.kind !== "storage-full") return `${name}: ${outcome.kind}`;
     }

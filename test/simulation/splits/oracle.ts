@@ -21,6 +21,8 @@ export class Oracle {
   readonly harmed = new Set<string>();
   /** The groups that an operator may give up, with all that they have committed. */
   readonly abandoned = new Set<string>();
+  /** The names of which a forced recovery has left the two halves of a split with different lives. Only they may lead in a circle. */
+  readonly #disputed = new Set<string>();
   /** The records that any group has committed. */
   readonly #records = new Set<number>();
   readonly #world: SplitWorld;
@@ -47,16 +49,26 @@ export class Oracle {
 
   /** The newest life of a name, found as a Worker finds it: from the name's own slot, along the pointers. */
   find(name: string): Version | null {
+    return this.#holder(name)?.version(name) ?? null;
+  }
+
+  /** Whether each group on the way of a name says that another one has it (decision 25). */
+  leadsInCircle(name: string): boolean {
+    return this.#holder(name) === null;
+  }
+
+  #holder(name: string): Ledger | null {
     let slot = slotOf(name);
-    for (let hops = 0; ; hops += 1) {
+    for (let hops = 0; hops <= groupsMax; hops += 1) {
       const ledger = this.#owner(slot);
       // A forced recovery may have lost the step by which the next group has its slots.
       const until = this.ledgers.find(({ from }) => from > ledger.from)?.from ?? ledger.slots().until;
       const next = ledger.pointer(name, ledger.last, { from: ledger.from, until });
-      if (next === null) return ledger.version(name);
-      require(hops < groupsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
+      if (next === null) return ledger;
       slot = next;
     }
+    require(this.#disputed.has(name), "names are found", () => `the pointers of ${name} lead in a circle`);
+    return null;
   }
 
   /** Notes a request as it arrives. Returns the check of its answer. */
@@ -153,7 +165,13 @@ export class Oracle {
     };
     let shared = Math.min(ledger.last, index - 1);
     while (differs(shared)) shared -= 1;
-    for (const entry of ledger.entries.values()) if (entry.index > shared) this.#harm(ledger, entry);
+    // A new group keeps the lives that began before its step `split`, whatever the old group loses or revives.
+    const splitAt = Math.max(...this.ledgers.map((one) => (one.parent === ledger ? one.bornAt - 1 : 0)));
+    for (const entry of ledger.entries.values()) {
+      if (entry.index <= shared) continue;
+      this.#harm(ledger, entry);
+      if (entry.index < splitAt) this.#dispute(entry);
+    }
     if (ledger.slots().until < ledger.slots(shared).until)
       this.#world.marks.count("reached: a recovery lost the step split");
     ledger.rewind(shared);
@@ -161,10 +179,16 @@ export class Oracle {
     while (ledger.last < index) {
       const entry = entryAt(survivor, ledger.last + 1);
       this.#harm(ledger, entry);
+      if (shared < splitAt) this.#dispute(entry);
       // The recovery commits the survivor's last entries, and one of them may be a step.
       const logged = ledger.add(entry)?.name === GROUPS_LOG ? toLogEntry(entry) : null;
       if (logged?.kind === "document") this.#stepped(ledger, logged.key);
     }
+  }
+
+  #dispute(entry: Entry): void {
+    const logged = toLogEntry(entry);
+    if (logged?.kind === "create") this.#disputed.add(logged.name);
   }
 
   #harm(ledger: Ledger, entry: Entry): void {
