@@ -129,5 +129,6 @@ export class Finale {
   }
 }
 
-const isEmptied = ({ hasGivenUp, storage }: Machine): boolean =>
-  hasGivenUp && storage.load()?.lastIndex === 0;
+/** A node whose disk failed in its first call has not given up. But without rows and without an alarm it costs as little. */
+const isEmptied = ({ hasGivenUp, hasAlarm, storage }: Machine): boolean =>
+  (hasGivenUp || !hasAlarm) && storage.load()?.lastIndex === 0;

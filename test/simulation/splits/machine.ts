@@ -108,6 +108,10 @@ export class Machine implements Host {
     return !this.isStarted && this.storage.load()?.hardState.isRemoved === true;
   }
 
+  get hasAlarm(): boolean {
+    return this.#alarm.at !== null;
+  }
+
   /** Whether a member never votes again. */
   get isDead(): boolean {
     return this.status === null || this.hasGivenUp;
