@@ -23,7 +23,16 @@ export interface Cut {
   readonly regions: readonly string[];
   /** The group does not exist after all. */
   readonly isCancelled?: true;
+  /** As in `Split`. Absent: 0. */
+  readonly recoveryTerm?: number;
 }
+
+/**
+ * Whether `cut` says that a split is cancelled. A forced recovery can lose a plan with its cancellation, and the survivor then plans
+ * the same slot again. The lost nodes still report their cancellation, but it is not about that later split.
+ */
+export const cancels = (cut: Cut, { at, recoveryTerm = 0 }: Cut): boolean =>
+  cut.isCancelled === true && cut.at === at && (cut.recoveryTerm ?? 0) >= recoveryTerm;
 
 /** A split, as far as a node's log has its steps, committed or not. */
 export interface Split extends Cut {

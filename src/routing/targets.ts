@@ -1,6 +1,6 @@
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf, firstSlotOf, groupNameAt } from "../log/slot.ts";
-import type { Cut } from "../log/splits.ts";
+import { type Cut, cancels } from "../log/splits.ts";
 import { type ConfigurationMark, compareMarks } from "../raft/configuration.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Failure, Members, NodeAddress } from "../transport/protocol.ts";
@@ -129,6 +129,12 @@ function lastIf(
   return [...nodes.filter((node) => !isSilent(node)), ...nodes.filter(isSilent)];
 }
 
+/** Whether a cut replaces what is known of its slot: it is of a plan after a later recovery, or it cancels the known split. */
+function isNewer(cut: Cut, known: Cut | undefined): boolean {
+  if (known === undefined || (cut.recoveryTerm ?? 0) > (known.recoveryTerm ?? 0)) return true;
+  return !known.isCancelled && cancels(cut, known);
+}
+
 /**
  * The members of clusters, as this isolate last heard from their nodes. Each node, even a removed one, tells the members that it
  * knows to a caller that knows only older members. So a caller that knows any node that ever was a member finds the present
@@ -138,8 +144,8 @@ export class Roster {
   readonly #newest = new Map<string, { readonly cluster: Cluster; readonly mark: ConfigurationMark }>();
   /** The groups of each cluster in the order of their slots, by the name of any of them. */
   readonly #groups = new Map<string, readonly Cluster[]>();
-  /** The groups whose split was cancelled. A node that lags, or was given up, may still report them. */
-  readonly #cancelled = new Set<string>();
+  /** The newest that is known of each split, by the name of its group. A node that lags, or was given up, may report something older. */
+  readonly #cuts = new Map<string, Cut>();
 
   /**
    * The known groups of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
@@ -165,7 +171,9 @@ export class Roster {
   /** Whether a node still counts a split that was cancelled. */
   isOutdated({ name }: Cluster, cuts: readonly Cut[] = []): boolean {
     const first = clusterNameOf(name);
-    return cuts.some(({ at, isCancelled }) => !isCancelled && this.#cancelled.has(groupNameAt(first, at)));
+    return cuts.some(
+      (cut) => !cut.isCancelled && cancels(this.#cuts.get(groupNameAt(first, cut.at)) ?? cut, cut),
+    );
   }
 
   /** A node reported how many groups its cluster had at the bootstrap, and the splits that it knows. */
@@ -173,20 +181,18 @@ export class Roster {
     if (cuts.length === 0 && this.#groups.has(cluster.name)) return;
     const first = clusterNameOf(cluster.name);
     const known = this.#groups.get(first);
-    const isKnown = ({ at, isCancelled }: Cut): boolean =>
-      (isCancelled ? this.#cancelled : this.#groups).has(groupNameAt(first, at));
-    if (known !== undefined && cuts.every(isKnown)) return;
+    const news = cuts.filter((cut) => isNewer(cut, this.#cuts.get(groupNameAt(first, cut.at))));
+    if (known !== undefined && news.length === 0) return;
     const byName = new Map((known ?? groupsOf(cluster, count)).map((group) => [group.name, group]));
-    for (const cut of cuts) {
+    for (const cut of news) {
       const name = groupNameAt(first, cut.at);
-      if (cut.isCancelled) this.#cancelled.add(name);
-      if (!byName.has(name)) byName.set(name, splitOff({ ...cluster, groups: count }, cut));
+      this.#cuts.set(name, cut);
+      if (cut.isCancelled) byName.delete(name);
+      else byName.set(name, splitOff({ ...cluster, groups: count }, cut));
     }
-    const groups = [...byName.values()]
-      .filter(({ name }) => !this.#cancelled.has(name))
-      .sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
-    const cancelled = [...this.#cancelled].filter((name) => clusterNameOf(name) === first);
-    for (const name of [...byName.keys(), ...cancelled]) this.#groups.set(name, groups);
+    const groups = [...byName.values()].sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
+    const splitOffs = [...this.#cuts.keys()].filter((name) => clusterNameOf(name) === first);
+    for (const name of [...byName.keys(), ...splitOffs]) this.#groups.set(name, groups);
   }
 
   /**

@@ -195,6 +195,38 @@ describe("after a committed split is cancelled", () => {
   });
 });
 
+describe("a cancellation that a forced recovery has lost, and that the lost nodes still report,", () => {
+  beforeEach(async () => {
+    for (const node of ["main/3", ...newNodes]) nodes.down.add(node);
+    nodes.fleet.ask("main/1", { kind: "split" });
+    nodes.fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: false } });
+    await api.read(low);
+    nodes.down.clear();
+    nodes.loseMajority();
+    expect((await recover()).status).toBe(200);
+  });
+
+  test("does not stop the next group of that name", async () => {
+    nodes.fleet.ask("main/3", { kind: "split" });
+    nodes.fleet.until(() => nodes.stepAt("main/3") === "founding");
+    nodes.down.clear();
+    nodes.fleet.pass(3_000);
+    expect(nodes.query("main~8/1", { kind: "describe", name: high })).toMatchObject({ result: { tail: 1 } });
+  });
+
+  test("does not hide that group from an isolate, whenever it hears of the cancellation", async () => {
+    nodes.fleet.ask("main/3", { kind: "split" });
+    nodes.fleet.pass(3_000);
+    const later = nodes.isolate();
+    await later.read(high);
+    nodes.down.clear();
+    for (const isolate of [api, later, nodes.isolate()]) {
+      await isolate.send("GET", "/v1/clusters/main");
+      expect((await isolate.read(high)).json.records).toMatchObject([{ data: high }]);
+    }
+  });
+});
+
 describe("a fork whose alias the survivor of a forced recovery lacks", () => {
   beforeEach(async () => {
     nodes.split();

@@ -1,4 +1,4 @@
-import type { Split } from "../../log/splits.ts";
+import { cancels, type Split } from "../../log/splits.ts";
 import { type NodeId, toIndex } from "../../raft/types.ts";
 import type { Answer, NodeAddress, Request } from "../../transport/protocol.ts";
 import type { NodeParts } from "../host.ts";
@@ -22,16 +22,17 @@ export class Inquiry {
   }
 
   /** Asks as the group wakes, and at each alarm. That keeps no group awake, because the old group may be down for long. */
-  review({ at, origin }: Split, isAlarm: boolean): void {
+  review(split: Split, isAlarm: boolean): void {
     const { raft, now } = this.#parts;
     const { role, sleepMark } = raft.state;
     if (role.name !== "leader" || sleepMark !== null || !(isAlarm || now() >= this.#quietUntil)) return;
-    for (const { id, region } of origin.nodes) this.#regions.set(id, region);
+    for (const { id, region } of split.origin.nodes) this.#regions.set(id, region);
     for (const [id, region] of this.#regions)
-      if (!this.#calling.has(id)) this.#ask({ cluster: origin.group, id, region }, at);
+      if (!this.#calling.has(id)) this.#ask({ cluster: split.origin.group, id, region }, split);
   }
 
-  #ask(node: NodeAddress, at: number): void {
+  #ask(node: NodeAddress, split: Split): void {
+    const { at } = split;
     const { host, raft, enter, now } = this.#parts;
     const { electionTimeoutMs } = raft.state.options;
     const query = { kind: "pull", at, after: toIndex(Number.MAX_SAFE_INTEGER), bytesMax: 0 } as const;
@@ -40,15 +41,15 @@ export class Inquiry {
     host.ask(node, request, electionTimeoutMs, (answer) => {
       this.#calling.delete(node.id);
       this.#quietUntil = now() + electionTimeoutMs;
-      if (answer !== null) enter(() => this.#take(answer, at));
+      if (answer !== null) enter(() => this.#take(answer, split));
     });
   }
 
-  #take(answer: Answer, at: number): void {
+  #take(answer: Answer, split: Split): void {
     const { raft, now } = this.#parts;
     if (this.end !== null) return;
     for (const { id, region } of answer.voters ?? []) this.#regions.set(id, region);
-    if (answer.cuts?.some((cut) => cut.at === at && cut.isCancelled)) this.end = "cancelled";
+    if (answer.cuts?.some((cut) => cancels(cut, split))) this.end = "cancelled";
     else if (answer.kind === "result" && answer.result.kind === "pulled" && answer.result.isCleared)
       this.end = "cleared";
     if (this.end !== null && raft.state.role.name === "leader") raft.wake(now());

@@ -90,10 +90,11 @@ export class Splits {
   /** What Workers learn of the splits. Only committed steps count. */
   get cuts(): readonly Cut[] {
     const { commitIndex } = this.#raft.state;
-    return this.all.flatMap(({ at, regions, steps }): readonly Cut[] => {
-      if (steps.cancelled <= commitIndex) return [{ at, regions, isCancelled: true }];
+    return this.all.flatMap(({ at, regions, recoveryTerm, steps }): readonly Cut[] => {
+      const cut = { at, regions, ...(recoveryTerm > 0 && { recoveryTerm }) };
+      if (steps.cancelled <= commitIndex) return [{ ...cut, isCancelled: true }];
       // A node that has started again may know no commit index. But a release is written only once `split` is committed.
-      return steps.split <= commitIndex || steps.released !== NEVER ? [{ at, regions }] : [];
+      return steps.split <= commitIndex || steps.released !== NEVER ? [cut] : [];
     });
   }
 

@@ -2,7 +2,7 @@ import { decide } from "../../log/decide.ts";
 import { deletion } from "../../log/decision.ts";
 import { GROUPS_LOG } from "../../log/limits.ts";
 import { clusterNameOf, groupNameAt, groupsMax, holds, maySplit, middleOf } from "../../log/slot.ts";
-import { encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../log/splits.ts";
+import { cancels, encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../log/splits.ts";
 import { createCommand } from "../../log/state.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import { bootstrapIdentity, type Identity, isJoint, votersIn } from "../../raft/configuration.ts";
@@ -204,7 +204,7 @@ export class Splitter {
       if (contacts.some(({ answer }) => answer === undefined)) return null;
       // A second recovery has lost the cancellation, and the new group has stopped for it.
       const cuts = contacts.flatMap(({ answer }) => answer?.cuts ?? []);
-      if (cuts.some(({ at, isCancelled }) => at === split.at && isCancelled)) return "cancelled";
+      if (cuts.some((cut) => cancels(cut, split))) return "cancelled";
       // One born node is not enough: the others give up, and could leave the new group unable to serve. But if it has committed
       // anything, it may hold acknowledged records. Then the others only seem unborn, because they have lost their storage.
       const canServe = contacts.filter((contact) => this.#isFounded(contact)).length > half;
