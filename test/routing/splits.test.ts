@@ -5,7 +5,7 @@ import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
-import { damage } from "../node/splitting.ts";
+import { damage, isBorn } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
 
 const [low = "", otherLow = ""] = namesIn(0);
@@ -266,6 +266,37 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     expect((await recover()).status).toBe(200);
     expect(await dataOf(otherLow)).toEqual([high, "own"]);
     expect(await dataOf(namesIn(0, "a-")[0] ?? "")).toEqual([high]);
+  });
+});
+
+describe("if the survivor of the old group knows only the plan, a recovery", () => {
+  beforeEach(async () => {
+    nodes.beginSplit();
+    nodes.down.add("main/3");
+    nodes.fleet.until(() => newNodes.every((node) => isBorn(nodes.fleet, node)));
+    expect((await fork(otherLow, high)).status).toBe(201);
+    await api.appendRecords(otherLow, { data: "own" });
+    nodes.fleet.pass(20);
+    nodes.down.add("main/1").add("main/2").delete("main/3");
+    api = nodes.isolate();
+  });
+
+  test("finds the forks in the new group", async () => {
+    nodes.loseMajority();
+    expect((await recover()).status).toBe(200);
+    nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
+    expect(await dataOf(otherLow)).toEqual([high, "own"]);
+  });
+
+  test("finds the new group, whose own survivor has started again and knows of no commit", async () => {
+    nodes.fleet.restart("main~8/3");
+    for (const group of ["main~8", "main"]) nodes.loseMajority(group);
+    expect((await recover()).status).toBe(200);
+    expect(nodes.stepAt("main/3")).toBe("in-doubt");
+    api = nodes.isolate();
+    expect((await recover("8")).json).toMatchObject({ configuration: { voters: [3] } });
+    nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
+    expect(await dataOf(otherLow)).toEqual([high, "own"]);
   });
 });
 

@@ -15,7 +15,7 @@ import type { Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { guestsElsewhere, restoreAliases } from "./lost-aliases.ts";
 import { copyShared } from "./shared-logs.ts";
-import { reachGroup } from "./surveys.ts";
+import { findBorn, reachGroup } from "./surveys.ts";
 
 /** During a change of members, a cluster has both its old and its new members. */
 const membersMax = 2 * NODES_MAX;
@@ -81,6 +81,7 @@ export const recoverMember = route({
     assertKnowsSplits(at, survivor, seen);
     if (!body.accept_unknown_splits) assertMember(survivor, seen);
     const node = { cluster: at.cluster.name, id: params.id, region: survivor.identity.region };
+    await findBorn(at, seen);
     const guests = await guestsElsewhere(at);
     const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
     if (answer.kind === "failure") throw failureProblem(node, answer);

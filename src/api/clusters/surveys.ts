@@ -2,7 +2,7 @@ import { Problem } from "../../http/problem.ts";
 import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
 import { isMember } from "../../raft/configuration.ts";
 import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
-import { type Cluster, groupsOf } from "../../routing/cluster.ts";
+import { type Cluster, groupsOf, splitOff } from "../../routing/cluster.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 
 /** A group, and what its nodes report. */
@@ -92,7 +92,8 @@ export async function reachGroup(at: Visit, id: string): Promise<Visit> {
     const cluster = nearest();
     if (groupIdOf(cluster.name) === id) return { ...at, cluster };
     const isNearer = (): boolean => nearest().name !== cluster.name;
-    await askUntil({ ...at, cluster }, isNearer);
+    const seen = await askUntil({ ...at, cluster }, isNearer);
+    if (seen !== null) await findBorn(at, seen);
     // The nodes that answered may lag. Only a leader can tell that there is no such group.
     if (!isNearer()) await askGroup({ ...at, cluster }, { kind: "ends", names: [] }, newest);
     if (!isNearer()) break;
@@ -100,6 +101,20 @@ export async function reachGroup(at: Visit, id: string): Promise<Visit> {
   const ids = groupsKnown(at).map(({ name }) => groupIdOf(name));
   const detail = `The cluster ${at.cluster.name} has no group ${id}, only: ${ids.join(", ")}.`;
   throw new Problem("group-not-found", detail);
+}
+
+/**
+ * Learns the group of an open split from its own nodes, if one of them is born. The surveyed nodes may know only the plan, if the
+ * others are lost. Then the new group may hold acknowledged records, although no node of the old one names it.
+ */
+export async function findBorn(at: Visit, { statuses }: Survey): Promise<void> {
+  const split = statuses.find((one) => one.split && one.split.step !== "clearing")?.split;
+  if (split === undefined) return;
+  const cluster = splitOff(at.cluster, split);
+  const isKnown = (): boolean => groupsKnown(at).some(({ name }) => name === cluster.name);
+  // The lost regions may be silent here too, and a recovery needs the rest of the time.
+  const call = { ...at.call, deadline: at.call.deadline - leftMs(at) / 2 };
+  if (!isKnown()) await askUntil({ ...at, call, cluster }, isKnown);
 }
 
 /** The groups of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
@@ -111,9 +126,9 @@ export async function countGroups(at: Visit): Promise<void> {
   if (at.api.roster.groups(at.cluster) === null) await askUntil(at, () => true);
 }
 
-/** Asks the members of the visit's group until `isEnough` holds after an answer. It takes at most half of the time. */
-function askUntil(at: Visit, isEnough: () => boolean): Promise<void> {
+/** Asks the members of the visit's group, for at most half of the time. Null: `isEnough` held after an answer, which ends the wait. */
+function askUntil(at: Visit, isEnough: () => boolean): Promise<Survey | null> {
   return new Promise((resolve, reject) => {
-    askMembers(at, leftMs(at) / 2, () => isEnough() && resolve()).then(() => resolve(), reject);
+    askMembers(at, leftMs(at) / 2, () => isEnough() && resolve(null)).then(resolve, reject);
   });
 }
