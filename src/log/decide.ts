@@ -49,7 +49,7 @@ export function decide(
   beganAt = now,
   home = everywhere,
 ): Decision {
-  const decision = decideAtOnce(command, view, now, home);
+  const decision = decideAtOnce(command, view, { now, beganAt }, home);
   const isLate = decision.kind === "propose" && isOvertaken(command, view, now, beganAt);
   return isLate ? refuse({ reason: "overtaken" }) : decision;
 }
@@ -74,11 +74,18 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   return times.some(isNewer);
 }
 
-function decideAtOnce(command: Command, view: LogView, now: number, home: Home): Decision {
+/** The times of `decide`. */
+interface Times {
+  readonly now: number;
+  readonly beganAt: number;
+}
+
+function decideAtOnce(command: Command, view: LogView, times: Times, home: Home): Decision {
+  const { now } = times;
   const life = view.life(command.name);
   const slot = movedTo(command.name, life, view, home.slots);
   if (slot !== null) return refuse({ reason: "moved", slot });
-  if (command.kind === "create") return decideCreate(command, life, view, now, home);
+  if (command.kind === "create") return decideCreate(command, life, view, times, home);
   if (command.kind === "restore") return decideRestore(command, view, now, home);
   if (life === null) return refuse({ reason: "log-not-found" });
   const subject = { life, tail: view.tail(life.id), view, now };
@@ -127,10 +134,11 @@ function decideCreate(
   command: CreateCommand,
   newest: Life | null,
   view: LogView,
-  now: number,
+  times: Times,
   home: Home,
 ): Decision {
-  if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, now);
+  const { now } = times;
+  if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, times);
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const tooLarge = batchRefusal(command.batch);
   if (tooLarge !== null) return refuse(tooLarge);
@@ -146,7 +154,12 @@ function decideCreate(
   });
 }
 
-function decideExisting(command: CreateCommand, life: Life, view: LogView, now: number): Decision {
+function decideExisting(
+  command: CreateCommand,
+  life: Life,
+  view: LogView,
+  { now, beganAt }: Times,
+): Decision {
   if (isIncomplete(life)) return refuse({ reason: "log-incomplete" });
   const { state } = life;
   const tail = view.tail(life.id);
@@ -156,7 +169,10 @@ function decideExisting(command: CreateCommand, life: Life, view: LogView, now: 
   if (command.existing === "match")
     return isAsAsked(command, state) ? answer(there) : refuse({ reason: "log-exists" });
   const change = Object.fromEntries(command.sets.map((name) => [name, command.settings[name]]));
-  if (command.sets.every((name) => isSame(command.settings[name], state[name]))) return answer(there);
+  // Settings that change nothing are written too, unless a write is newer than their request. Otherwise an older request that
+  // still hangs could make the log public, or trim it.
+  const isAsItIs = command.sets.every((name) => isSame(command.settings[name], state[name]));
+  if (isAsItIs && state.changedAt.settings >= Math.min(beganAt, now)) return answer(there);
   const entry = alteration({ life, tail, view, now }, change);
   return propose(entry, () => ({ ...there, timestamp: entry.timestamp, state: entry.state }));
 }

@@ -38,7 +38,7 @@ describe("a log that is created", () => {
     });
     const decision = decideAfter([createCommand("a")], set);
     expect(decision).toMatchObject({ entry: { kind: "alter", state: { retention, contentType: null } } });
-    expect(decideAfter([createCommand("a"), set], set).kind).toBe("answer");
+    expect(decideAfter([createCommand("a"), set], set, 2_000, 1_000).kind).toBe("answer");
   });
 
   it.each<[string, Partial<CreateCommand>]>([

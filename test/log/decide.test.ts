@@ -216,6 +216,17 @@ describe("a command that began before the last change, and comes after it,", () 
     expect(afterChange(change, command, 1_500)).toMatchObject({ kind: "propose" });
   });
 
+  const publish = (isPublic: boolean): Command =>
+    createCommand("a", { settings: { ...plainSettings, isPublic }, existing: "set", sets: ["isPublic"] });
+
+  it.each<[string, Command, Command]>([
+    ["that the log is private", publish(false), publish(true)],
+    ["that the log keeps all records", createCommand("a", { existing: "set" }), keep(1)],
+  ])("does not undo a newer request %s, although that changed nothing", (_, request, command) => {
+    expect(afterChange(request, command, 1_499)).toEqual(refused({ reason: "overtaken" }));
+    expect(afterChange(request, request, 1_499)).toMatchObject({ outcome: { kind: "created" } });
+  });
+
   it("does not get into a new fork, although the time of its source lies in the future", () => {
     const storage = begun(memoryStorage());
     run(storage, filled, { now: 9_000 });
