@@ -135,7 +135,7 @@ class Life {
   /** The documents that are not consumers, by key. */
   readonly documents = new Map<string, Uint8Array>();
   readonly #consumers = new Map<string, Seq>();
-  /** The rows that store a snapshot, or delete it (`before` is null). */
+  /** The rows up to the moment that store a snapshot, or delete it (`before` is null). */
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
   #deleted = false;
@@ -173,9 +173,8 @@ class Life {
     if (entry.kind === "document") {
       if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
       if (entry.key !== APP_SNAPSHOT_KEY || isSystemLog(this.name)) this.#document(entry);
-      else if (entry.value !== null)
-        this.#snapshots.push({ index, before: decodeAppSnapshot(entry.value).before });
-      else if (!late) this.#snapshots.push({ index, before: null });
+      else if (!late)
+        this.#snapshots.push({ index, before: entry.value && decodeAppSnapshot(entry.value).before });
       return;
     }
     this.#place(entry, late);
@@ -229,7 +228,7 @@ class Life {
     const tail = toSeq(this.#end ?? this.#next);
     const facts = { deleted: this.#deleted, isCut: this.#next < Number.POSITIVE_INFINITY };
     const rest = { closedBy: this.#closedBy, consumers: this.#consumers, archived: this.#archived };
-    // A snapshot that was stored after the moment is true too, unless it covers records from after the moment.
+    // If trimmed rows are gone, the log may seem to end before its snapshot.
     const last = this.#snapshots.findLast(({ before }) => (before ?? 0) <= tail);
     const snapshotRow = last === undefined || last.before === null ? null : last.index;
     return { group, id, name, state, tail, timestamp: this.#timestamp, snapshotRow, ...facts, ...rest };

@@ -152,7 +152,7 @@ it("logs can lose what would delete them", async () => {
   expect([await ttl(false), await ttl(true)]).toEqual([1, null]);
 });
 
-it("a restore up to a moment has the newest snapshot that covers no later record, and a copy of a fork has only its own", async () => {
+it("a restore up to a moment has the snapshot of that moment, and a copy of a fork has only its own", async () => {
   const storage = begun(memoryStorage());
   run(storage, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
   run(storage, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
@@ -165,6 +165,6 @@ it("a restore up to a moment has the newest snapshot that covers no later record
     return life && (appSnapshotOf(life.id, view)?.before ?? "none");
   };
   expect(await placeIn({})).toBe(4);
-  expect(await placeIn({ until: { ...theEnd, time: 1_500 } })).toBe(3);
+  expect(await placeIn({ until: { ...theEnd, time: 1_500 } })).toBe(1);
   expect(await placeIn({}, (contents) => oneLog(contents, "b", "a") as Selection)).toBe("none");
 });
