@@ -33,7 +33,7 @@ export interface Wish {
   readonly max_bytes: number;
   /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
   readonly endsAt?: number | undefined;
-  /** Only changes the key, if the cache has the page of another life. */
+  /** Changes the key, if the cache has the page of another life. Only a page of this life is settled under that key. */
   readonly life?: string;
   /** Only changes the key, so that a page from the snapshot is newer than the trim up to this record. */
   readonly afterTrim?: number | undefined;
@@ -114,8 +114,11 @@ async function read(wish: Wish, c: Context<AppEnv>, api: Api, openBell: OpenBell
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
   const history = historyOf(reader.group);
   // If this isolate learned of a recovery during the read, the page may be from before it or after it.
-  const isSettled = history === before && isFinal(from, page);
-  return { page, index, life: `${history} ${page.log} ${page.state.changedAt.life}`, isSettled };
+  const isOfOneHistory = history === before;
+  const life = `${history} ${page.log} ${page.state.changedAt.life}`;
+  // This isolate may still ask nodes that were given up. Their page must not stay under the key of the newer history.
+  const isAsWished = (wish.life ?? life) === life;
+  return { page, index, life, isSettled: isOfOneHistory && isAsWished && isFinal(from, page) };
 }
 
 /** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */
