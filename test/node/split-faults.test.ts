@@ -193,6 +193,27 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     expect(stepOf(fleet, "main/3")).toBe("in-doubt");
   });
 
+  test.each([
+    ["knows of no commit", []],
+    ["is silent", ["main~8/3"]],
+  ])(
+    "the upper half stays closed if most new nodes have lost their storage, and the last one %s",
+    (_, silent) => {
+      const fleet = filled();
+      splitWithout(fleet, ["main/3"]);
+      fleet.until(() => isBorn(fleet, "main~8/3"));
+      fleet.ask("main~8/1", batch(high, 3));
+      fleet.pass(20);
+      fleet.restart("main~8/3");
+      for (const node of ["main~8/1", "main~8/2"]) fleet.wipe(node);
+      recover(fleet, silent);
+      fleet.pass(3_000);
+      expect(stepOf(fleet, "main/3")).toBe("in-doubt");
+      expect(fleet.ask("main~8/3", { kind: "recover", lost: [1, 2] })).toMatchObject({ kind: "members" });
+      expect(fleet.ask("main~8/3", described(high))).toMatchObject({ result: { tail: 4 } });
+    },
+  );
+
   test("the upper half is not the group's at the indexes of the doubt, by which the archive may be swept later", () => {
     const fleet = filled();
     splitWithout(fleet, ["main/3"]);

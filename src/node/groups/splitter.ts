@@ -211,8 +211,8 @@ export class Splitter {
       if (canServe || contacts.some(({ answer }) => answer?.hasCommitted))
         return isSplit ? "released" : "split";
       // Without a majority the new group has never committed anything, and never will. A node without rows does not count for that:
-      // it may have lost them, and have been a part of a majority before. If most have none, there was no step `split`.
-      const isUnfounded = !isSplit && (absent > half || givenUp + absent === contacts.length);
+      // it may have lost them, and have been a part of a majority before. Then any node that is born or silent may have the records.
+      const isUnfounded = !isSplit && givenUp + absent === contacts.length;
       return givenUp >= half || isUnfounded ? "cancelled" : null;
     }
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
