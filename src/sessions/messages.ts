@@ -52,6 +52,18 @@ export interface TailFormat {
   ): string | Uint8Array | null;
 }
 
+/**
+ * The message that follows a page with which a tail reaches `catchUpTo`, the end that its log had when it began. Undefined: the page
+ * ends before that, the tail has caught up earlier and has no `catchUpTo`, or the format has no such message.
+ */
+export function caughtUpAfter(
+  format: TailFormat,
+  { next }: Page,
+  catchUpTo = Infinity,
+): Uint8Array | undefined {
+  return next >= catchUpTo ? format.caughtUp?.(next) : undefined;
+}
+
 /** Messages of a session; the credit counts the bytes of the records as they are sent. */
 export const messageFormat: TailFormat = {
   records(tail, page) {

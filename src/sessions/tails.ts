@@ -4,7 +4,7 @@ import type { Subscriber, TailEnd, TailPosition } from "../node/reading/replica.
 import { softInvariant } from "../soft-invariant.ts";
 import type { Shares } from "../transport/pace.ts";
 import type { Page } from "../transport/protocol.ts";
-import type { TailFormat } from "./messages.ts";
+import { caughtUpAfter, type TailFormat } from "./messages.ts";
 import { type SavedTail, sessionLimits } from "./protocol.ts";
 
 /**
@@ -187,9 +187,8 @@ export class SessionTail implements Subscriber {
     const { message, bytes } = this.#home.format.records(this.id, page);
     this.#siblings.served(this);
     this.#home.deliver(message);
-    const { caughtUp } = this.#home.format;
-    if (caughtUp !== undefined && page.next >= (this.position.catchUpTo ?? Number.POSITIVE_INFINITY))
-      this.#home.deliver(caughtUp(page.next));
+    const caughtUp = caughtUpAfter(this.#home.format, page, this.position.catchUpTo);
+    if (caughtUp !== undefined) this.#home.deliver(caughtUp);
     return bytes;
   }
 

@@ -12,7 +12,7 @@ import type { FoundPage, PageReader, Pages } from "../../routing/page-reader.ts"
 import { lastsWithin, renew, type Visit, waitWithin } from "../../routing/visit.ts";
 import { callOf, type World } from "../../routing/world.ts";
 import { positionAt } from "../../sessions/ask.ts";
-import { formats } from "../../sessions/messages.ts";
+import { caughtUpAfter, formats } from "../../sessions/messages.ts";
 import { openSocket, protocolOf } from "../../sessions/open-socket.ts";
 import { type Face, ONLY_TAIL, TAIL_CREDIT } from "../../sessions/protocol.ts";
 import { isEmpty, isEnd } from "../../transport/answers.ts";
@@ -64,15 +64,15 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
   const { c, reader, expiresAt } = followed;
   return eventsResponse(followed, ({ page: first }, silenceMs, firstId) => {
     const { log } = first;
-    let catchUpTo: number = first.tail;
+    let catchUpTo: number | undefined = first.tail;
     // No page is kept once it is sent: the tenant's share of the memory counts only bytes that wait for their reader.
     const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
     /** Makes the events of a page. Returns where the next page begins; null: the events end. */
     const add = (page: Page | null): number | null => {
       if (page?.log !== log) return null;
-      const hasCaughtUp = page.next >= catchUpTo;
-      if (hasCaughtUp) catchUpTo = Infinity;
-      ready.push(...eventsOf(page, hasCaughtUp));
+      const caughtUp = caughtUpAfter(formats.events, page, catchUpTo);
+      if (caughtUp !== undefined) catchUpTo = undefined;
+      ready.push(...eventsOf(page, caughtUp));
       return isEnd(page) ? null : page.next;
     };
     async function* chunks(next: number | null) {
@@ -88,11 +88,11 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
 }
 
 /** The events that a node would send for a page. */
-function eventsOf(page: Page, hasCaughtUp: boolean): readonly Uint8Array[] {
-  const { records, caughtUp, end } = formats.events;
+function eventsOf(page: Page, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
+  const { records, end } = formats.events;
   return [
     isEmpty(page) && !page.snapshot ? utf8.encode(signOfLife) : records(ONLY_TAIL, page).message,
-    hasCaughtUp && caughtUp?.(page.next),
+    caughtUp,
     isEnd(page) && end(ONLY_TAIL, { kind: "closed" }, page),
   ].filter((event) => event instanceof Uint8Array);
 }
