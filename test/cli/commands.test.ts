@@ -84,6 +84,17 @@ describe("logs", () => {
     });
     expect((await program.run("logs", "ls", "kept")).stdout).toBe("kept\n");
   });
+
+  test("that are public are marked in a list on a terminal, and not in a pipe", async () => {
+    await client().log("seen/by-all").create({ public: true });
+    await client().log("seen/by-few").create();
+    const onTerminal = new Program(cluster.directory, {
+      ...{ TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN: secrets.ADMIN_TOKEN },
+      NODE_OPTIONS: "--import=data:text/javascript,process.stdout.isTTY=true",
+    });
+    expect((await onTerminal.run("logs", "ls", "seen/")).stdout).toBe("seen/by-all  (public)\nseen/by-few\n");
+    expect((await program.run("logs", "ls", "seen/")).stdout).toBe("seen/by-all\nseen/by-few\n");
+  });
 });
 
 test("consumers are made, shown and deleted", async () => {

@@ -11,7 +11,7 @@ const lowerCase = (text: string): string => text.toLowerCase();
 
 export const logs = group("List, create, change and delete logs.", {
   ls: command({
-    about: "List logs by name, by size or by last change.",
+    about: "List logs by name, by size or by last change. On a terminal, public logs are marked.",
     example: "orders/",
     takes: {
       given: argument("[prefix]", "only names that begin like this; without it all that the token allows"),
@@ -28,7 +28,9 @@ export const logs = group("List, create, change and delete logs.", {
       let hasSome = false;
       for await (const log of sort === undefined ? logs : await sorted(logs, sort)) {
         hasSome = true;
-        await answer(log, ({ name }) => (sort === undefined ? name : `${reason(log, sort)}  ${name}`));
+        // In a pipe a line must stay a name, so that the next program can use it.
+        const mark = log.public && process.stdout.isTTY ? "  (public)" : "";
+        await answer(log, ({ name }) => (sort === undefined ? name : `${reason(log, sort)}  ${name}`) + mark);
       }
       if (!hasSome)
         say(prefix === "" ? "There are no logs." : `There are no logs whose names begin with ${prefix}`);
