@@ -119,17 +119,14 @@ function variables(options: LockedOptions, { path, groups }: DataDirectory) {
 /** Bootstraps the cluster, unless it exists and a leader serves in each group. */
 async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
   const patienceMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
-  const headers = bearer(vars.ADMIN_TOKEN);
   let deadline = AbortSignal.timeout(patienceMs);
+  let isMade = false;
   for (;;) {
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
     const { status, text } = await attempt(new URL("/readyz", url), {}, stopped);
     if (status === 200) return;
     signal?.throwIfAborted();
-    // This may fail because a node is lost; the others may still serve.
-    const made = await attempt(new URL("/v1/clusters/main", url), { method: "PUT", headers }, stopped);
-    if (made.status === 401 || made.text.includes("/problems/misconfigured"))
-      throw new Error(`${made.status} ${made.text}`);
+    if (!isMade) isMade = await bootstrap(url, vars.ADMIN_TOKEN, stopped);
     if (deadline.aborted) {
       if (onLate === undefined) throw new Error(`No leader after ${patienceMs} ms: ${status} ${text}`);
       onLate(url);
@@ -137,4 +134,12 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
     }
     await setTimeout(READY_POLL_MS);
   }
+}
+
+/** Tries once to bootstrap the cluster, and returns whether it exists. That may fail because a node is lost; the others may still serve. */
+async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
+  const init = { method: "PUT", headers: bearer(token) };
+  const { status, text } = await attempt(new URL("/v1/clusters/main", url), init, signal);
+  if (status === 401 || text.includes("/problems/misconfigured")) throw new Error(`${status} ${text}`);
+  return status === 200 || status === 201;
 }

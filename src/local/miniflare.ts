@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { manifest } from "./manifest.ts";
 
 type MiniflareModule = typeof import("miniflare");
@@ -13,7 +12,7 @@ const MAJOR_MIN = 5;
  * Loads Miniflare, which runs Workers on this machine. It comes from the project or from the project's wrangler. Throws if it is
  * not installed. The package does not depend on it, because it is large and a client does not need it.
  */
-export async function loadMiniflare(): Promise<MiniflareModule> {
+export function loadMiniflare(): MiniflareModule {
   const projects = [import.meta.url, join(process.cwd(), "package.json")];
   const places = projects.flatMap((project) => [project, resolveFrom(project, "wrangler/package.json")]);
   const found = places.find((place) => place !== null && versionAt(place) >= MAJOR_MIN) ?? null;
@@ -22,7 +21,8 @@ export async function loadMiniflare(): Promise<MiniflareModule> {
     const { wrangler } = manifest().devDependencies;
     throw new Error(`A local cluster needs wrangler: npm install --save-dev wrangler@${wrangler}`);
   }
-  return import(pathToFileURL(file).href);
+  // It is CommonJS. An `import` would first read all of its 4 MB twice more, to find its format and its exports.
+  return createRequire(file)(file);
 }
 
 /** The file that `name` resolves to for a module at `place`; null if there is none. */

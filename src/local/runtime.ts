@@ -55,7 +55,7 @@ export interface Runtime {
  * the development proxy. That proxy would take more time than an append.
  */
 export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
-  const { Log, LogLevel, Miniflare } = await loadMiniflare();
+  const { Log, LogLevel, Miniflare } = loadMiniflare();
   const miniflareOptions = { ...(await optionsOf(options)), log: new Log(LogLevel.WARN) };
   const workerd = guardRuntime();
   const miniflare = workerd.within(() => withoutSignalHandlers(() => new Miniflare(miniflareOptions)));
