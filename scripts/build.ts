@@ -25,6 +25,9 @@ const projects = [
   "src/client/tsconfig.json",
 ];
 
+/** `npm run typecheck` checks the types. To do that here too would take most of the build's time. */
+const quickly = ["--noCheck", "--checkers", "1"];
+
 const emit = ["--noEmit", "false", "--declaration", "--rootDir", "src", "--outDir", "dist"];
 
 await rm("dist", { recursive: true, force: true });
@@ -36,5 +39,7 @@ for (const name of ["strict/strict", "rehearsal/worker", "worker"])
   await writeFile(`dist/${name}.bundle.js`, await bundleWorker(`src/${name}.ts`));
 
 function compile(project: string): void {
-  execFileSync("tsc", ["-p", project, ...emit, "--rewriteRelativeImportExtensions"], { stdio: "inherit" });
+  execFileSync("tsc", ["-p", project, ...quickly, ...emit, "--rewriteRelativeImportExtensions"], {
+    stdio: "inherit",
+  });
 }

@@ -1,5 +1,7 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { globSync, mkdirSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { dirname, resolve } from "node:path";
 import { buildPage } from "./build-page.ts";
 
@@ -23,13 +25,30 @@ const projects = [
   };
 });
 
-const joined = "node_modules/.cache/tsconfig.json";
-mkdirSync(dirname(joined), { recursive: true });
-for (const group of Map.groupBy(projects, ({ options }) => options).values()) {
-  const paths = group.map(({ path }) => path);
-  const files = group.flatMap((project) => project.files);
-  writeFileSync(joined, JSON.stringify({ extends: paths.map((path) => resolve(path)), files, include: [] }));
-  if (spawnSync("tsc", ["-p", joined], { stdio: "inherit" }).status === 0) continue;
-  console.error(`Wrong types with the options of ${paths.join(", ")}`);
-  process.exitCode = 1;
+/** The checks that have not begun. */
+const waiting = [...Map.groupBy(projects, ({ options }) => options).values()].values();
+
+/** Runs checks until none is left. Each has one thread: several threads repeat each other's work, and take twice the processor time. */
+async function work(joined: string): Promise<void> {
+  for (const group of waiting) {
+    const paths = group.map(({ path }) => path);
+    const files = group.flatMap((project) => project.files);
+    writeFileSync(
+      joined,
+      JSON.stringify({ extends: paths.map((path) => resolve(path)), files, include: [] }),
+    );
+    const [status] = await once(
+      spawn("tsc", ["-p", joined, "--singleThreaded"], { stdio: "inherit" }),
+      "close",
+    );
+    if (status === 0) continue;
+    console.error(`Wrong types with the options of ${paths.join(", ")}`);
+    process.exitCode = 1;
+  }
 }
+
+const folder = "node_modules/.cache";
+mkdirSync(folder, { recursive: true });
+await Promise.all(
+  Array.from({ length: availableParallelism() }, (_, nth) => work(`${folder}/tsconfig-${nth}.json`)),
+);

@@ -37,7 +37,7 @@ export async function typeErrors(pages: readonly Page[], directory: string): Pro
     };
     writeFileSync(config, JSON.stringify(settings));
     return new Promise<string>((resolve) => {
-      execFile("tsc", ["-p", config], { cwd: directory }, (_, stdout) => resolve(stdout));
+      execFile("tsc", ["-p", config, "--singleThreaded"], { cwd: directory }, (_, stdout) => resolve(stdout));
     });
   });
   return (await Promise.all(said)).join("");

@@ -32,6 +32,7 @@ test("a Worker with Hono 4 mounts the package, and the types fit", async () => {
   expect(versionIn(project.directory)).toMatch(/^4\./);
   const options = [
     "--noEmit",
+    "--singleThreaded",
     "--strict",
     "--skipLibCheck",
     "--lib",

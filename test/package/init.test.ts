@@ -110,7 +110,7 @@ describe("the project that timberline init makes", () => {
     const [, routes = ""] = /```ts\n(.*?)```/s.exec(readFileSync(join(cwd, "README.md"), "utf8")) ?? [];
     expect(routes).toContain("timberline()");
     writeFileSync(join(cwd, "routes.ts"), routes);
-    await run("npx", ["tsc"], { cwd });
+    await run("npx", ["tsc", "--singleThreaded"], { cwd });
   });
 
   test("overwrites nothing", async () => {

@@ -41,7 +41,9 @@ describe("the types of the package fit a strict project", () => {
     const strict = { strict: true, exactOptionalPropertyTypes: true, noUncheckedIndexedAccess: true };
     const compilerOptions = { target: "es2022", noEmit: true, ...checks, ...strict, ...options };
     project.write("tsconfig.json", JSON.stringify({ compilerOptions, files: [file] }));
-    await project.run(process.execPath, join(dirname(compiler), "bin/tsc"), "-p", ".");
+    // Several threads repeat each other's work. The old compiler has only one.
+    const threads = compiler === compilers.old ? [] : ["--singleThreaded"];
+    await project.run(process.execPath, join(dirname(compiler), "bin/tsc"), "-p", ".", ...threads);
   });
 });
 
