@@ -1,5 +1,4 @@
 import { globSync } from "node:fs";
-import { join } from "node:path";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
 import { buildPage } from "./scripts/build-page.ts";
@@ -7,9 +6,6 @@ import { LongFirst } from "./test/suite/order.ts";
 
 // The Worker imports it.
 buildPage();
-
-// The tests start many programs. So each module is compiled only once.
-process.env.NODE_COMPILE_CACHE = join(import.meta.dirname, "node_modules/.cache/node");
 
 /** Only a test or a hook that hangs takes this long, even on a busy machine, ms. */
 const hangsMs = 120_000;
@@ -40,10 +36,20 @@ const loners = [
   "test/api/costs.test.ts",
 ];
 
+/** The shorter tests with a local cluster. They share processes too, because to load Miniflare takes as long as to start a cluster. */
+const cluster = [
+  "test/{cluster,faces,library,monitoring,strict}/*.test.ts",
+  "test/client/{log,logs-and-clusters,subscriptions,*-cluster}.test.ts",
+  "test/cli/{platform-limits,tenants}.test.ts",
+];
+
+/** Those of them that start early, in a process of their own: see `test/suite/order.ts`. */
+const longClusters = ["test/cluster/{archive,start}.test.ts"];
+
 const fatalInvariants = "test/simulation/fatal-invariants.ts";
 
 /**
- * `core` and `alone` run in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real
+ * `core`, `cluster` and `alone` run in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real
  * Durable Objects; `conformance` is the public suite of the Durable Streams protocol, against a local cluster.
  */
 export default defineConfig({
@@ -66,11 +72,21 @@ export default defineConfig({
       },
       {
         test: {
+          name: "cluster",
+          include: cluster,
+          exclude: [...loners, ...longClusters],
+          setupFiles: [fatalInvariants, "test/suite/tidy.ts"],
+          isolate: false,
+          ...patience,
+        },
+      },
+      {
+        test: {
           name: "alone",
           include: globSync("test/**/*.test.ts", {
             cwd: import.meta.dirname,
-            exclude: [...core, "test/{workerd,conformance,browser,package,examples,docs}/**"],
-          }).concat(loners),
+            exclude: [...core, ...cluster, "test/{workerd,conformance,browser,package,examples,docs}/**"],
+          }).concat(loners, longClusters),
           setupFiles: fatalInvariants,
           ...patience,
         },

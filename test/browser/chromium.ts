@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { type BrowserContext, chromium, type HTTPCredentials, type Page } from "playwright-core";
 import { afterAll, beforeAll } from "vitest";
 
-const EXECUTABLE = "/usr/bin/chromium";
+/** Chromium without its own windows, tabs and address bar, which take as much processor time as the pages. */
+const EXECUTABLE = "/usr/bin/chromium-headless-shell";
 const FLAGS = [
   "--headless",
   "--no-sandbox",
@@ -35,7 +36,9 @@ export class Chromium {
 
   async start(): Promise<void> {
     if (!existsSync(EXECUTABLE))
-      throw new Error(`There is no ${EXECUTABLE}: apt-get update && apt-get install -y chromium`);
+      throw new Error(
+        `There is no ${EXECUTABLE}: apt-get update && apt-get install -y chromium-headless-shell`,
+      );
     const options = {
       ...{ executablePath: EXECUTABLE, args: FLAGS, headless: true },
       // As people have them: what can be scrolled shows it.

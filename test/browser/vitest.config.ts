@@ -1,5 +1,6 @@
 import { defineConfig } from "vitest/config";
 import { buildPage } from "../../scripts/build-page.ts";
+import { LongFirst } from "../suite/order.ts";
 
 // The Worker imports it.
 buildPage();
@@ -10,7 +11,11 @@ export default defineConfig({
     name: "browser",
     include: ["test/browser/**/*.test.ts"],
     globalSetup: "test/suite/scratch.ts",
-    maxWorkers: 3,
+    sequence: { sequencer: LongFirst },
+    maxWorkers: 4,
+    // To load Playwright and Miniflare takes longer than many a test, so the files share processes.
+    isolate: false,
+    setupFiles: "test/suite/tidy.ts",
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 30_000 } },

@@ -6,8 +6,6 @@ const longest = ["chaos/chaos", "client/runtimes/runtimes"];
 /** These take half a minute or more. One that started late would keep the run going while the other workers have nothing to do. */
 const long = [
   "conformance/conformance",
-  "docs/docs",
-  "simulation/simulation",
   "cluster/archive",
   "package/init",
   "cli/backup",
@@ -18,15 +16,33 @@ const long = [
   "cluster/start",
   "cli/commands",
   "docs/agents",
+  "browser/page/log",
+  "browser/site",
+  "browser/page/cluster",
+  "browser/ai/ai",
+  "browser/page/eye",
+  "browser/client",
+  "browser/page/rates",
+  "browser/llm-stream",
 ];
 
-/** Starts the long files early. The files of `core` stay together, because a process is kept only for a next file of that project. */
+/**
+ * Starts the long files early, and keeps both processors busy to the end: the projects `cluster` and `workerd` wait much, so each starts
+ * after a long file that only computes. The files of a project that shares processes stay together, because a process is kept only
+ * for a next file of its project.
+ */
 export class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const named = (names: readonly string[]) =>
+    const named = (...names: readonly string[]) =>
       names.flatMap((name) => sorted.filter(({ moduleId }) => moduleId.endsWith(`/test/${name}.test.ts`)));
-    const core = sorted.filter(({ project }) => project.name === "core");
-    return [...new Set([...named(longest), ...core, ...named(long), ...sorted])];
+    const of = (name: string) => sorted.filter(({ project }) => project.name === name);
+    const order = [
+      [named(...longest), of("core")],
+      [named(...long)],
+      [named("docs/docs"), of("cluster")],
+      [named("simulation/simulation"), of("workerd")],
+    ];
+    return [...new Set([...order.flat(2), ...sorted])];
   }
 }

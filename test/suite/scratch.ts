@@ -14,6 +14,8 @@ const roomBytes = 8_000_000_000;
 export function setup(project: TestProject): () => void {
   const directory = mkdtempSync(join(hasRoomInMemory() ? memory : tmpdir(), "timberline-"));
   process.env.TMPDIR = directory;
+  // The tests start many programs. So each module is compiled only once.
+  process.env.NODE_COMPILE_CACHE = join(import.meta.dirname, "../../node_modules/.cache/node");
   const forgetBundles = (): void => {
     process.env.KEPT_BUNDLES = mkdtempSync(join(directory, "bundles-"));
   };
