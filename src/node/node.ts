@@ -174,9 +174,10 @@ export class Node {
     };
     // A first node that was replaced and lost its storage is set up again without an origin, to name the members: see `leaveSigns`.
     const isSign = this.#member !== null && this.#boot?.identity.origin === undefined;
-    if (this.#boot === null && request.isSplit) answer({ kind: "found", state: "absent", upTo: 0 });
-    else if (!isSign && !this.prepare(request.identity))
-      answer({ kind: "found", state: "given-up", upTo: 0 });
+    const isWiped = this.#boot === null && request.isSplit;
+    // A node of another plan has no rows of this one. It may have lost them, and then have got a late call of that plan.
+    if (isWiped || (!isSign && !this.prepare(request.identity)))
+      answer({ kind: "found", state: "absent", upTo: 0 });
     else if (this.#founding === null) report();
     else this.#founding.called(request, waitMs, report);
   }

@@ -285,7 +285,7 @@ export type SplitRefusal =
 /** How far a node of a new group is. */
 export interface FoundAnswer {
   readonly kind: "found";
-  /** `given-up`: it will never be born from this plan. `absent`: nor will this one, which has lost its storage or never had rows. */
+  /** `given-up`: it was never born, and never will be. `absent`: it has no rows of this plan and won't be born, but it may have been. */
   readonly state: "pulling" | "born" | "given-up" | "absent";
   /** While it pulls: it has the rows up to this index. */
   readonly upTo: number;

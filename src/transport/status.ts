@@ -56,7 +56,7 @@ export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
   readonly step: "copying" | "founding" | "clearing" | "in-doubt";
   /** When the last step was written, ms since the epoch. */
   readonly since: number;
-  /** The nodes of the new group that the leader waits for. */
+  /** The nodes of the new group that the leader waits for. In doubt, these are the nodes that don't answer. */
   readonly waitsFor: readonly NodeId[];
 }
 

@@ -32,7 +32,7 @@ function waitsText({ into, waitsFor }: GroupSplit): string {
 
 /** What a split in doubt means, and what to do. */
 export const doubtText = (split: GroupSplit): string =>
-  `The split into group ${split.into} is in doubt, after a forced recovery or a loss of storage. The logs that were to move may not be served until the new group's nodes answer.${waitsText(split)} Only if they are lost for good, or have lost their storage, see \`timberline groups cancel --help\`.`;
+  `The split into group ${split.into} is in doubt, after a forced recovery or a loss of storage. The logs that were to move may not be served meanwhile.${waitsText(split)} If the doubt stays although the new group's nodes answer, or if they are lost for good, see \`timberline groups cancel --help\`.`;
 
 /** What to do about a split whose step takes too long; null: it does not. */
 export function stuckText(split: GroupSplit): string | null {

@@ -15,6 +15,7 @@ interface AppendAnswer {
 }
 
 interface Status {
+  readonly split?: { readonly into: string; readonly step: string };
   readonly leader: number;
   readonly asleep: boolean;
   readonly follows_writers: boolean;

@@ -14,6 +14,7 @@ import {
   described,
   doing,
   filled,
+  grow,
   high,
   isBorn,
   listed,
@@ -144,31 +145,72 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     expect(fleet.ask("main/3", batch(high, 4))).toMatchObject({ reason: "moved", cuts });
   });
 
-  test("the upper half comes back once most new nodes have promised never to be born", () => {
+  test("the upper half comes back once all new nodes have promised never to be born", () => {
     const fleet = filled();
     splitWithout(fleet, ["main/3", ...newNodes]);
     fleet.pass(100);
     recover(fleet, ["main~8/1"]);
+    fleet.pass(3_000);
+    expect(fleet.node("main/3").status()?.split).toMatchObject({ step: "in-doubt", waitsFor: [1] });
+    fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
     fleet.until(() => stepOf(fleet, "main/3") === undefined);
     expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
     fleet.pass(15_000);
-    expect(newNodes.map((node) => isBorn(fleet, node))).toEqual([true, false, false]);
+    expect(newNodes.map((node) => isBorn(fleet, node))).toEqual([false, false, false]);
   });
 
-  test("the upper half comes back also if the only born node has a damaged step", () => {
-    vi.spyOn(console, "error").mockReturnValue();
-    const fleet = filled();
-    splitWithout(fleet, ["main/3", "main~8/2", "main~8/3"]);
-    fleet.until(() => isBorn(fleet, "main~8/1"));
-    damage(fleet, "main~8/1", "planned");
-    recover(fleet, ["main~8/2", "main~8/3"]);
-    fleet.pass(3_000);
-    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
-    fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
-    fleet.until(() => stepOf(fleet, "main/3") === undefined);
-    expect(fleet.ask("main/3", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
-    vi.restoreAllMocks();
+  describe("if only one new node is born", () => {
+    const unborn = ["main~8/2", "main~8/3"];
+    let fleet: Fleet;
+
+    function goOnAlone(): void {
+      fleet.ask("main~8/1", described(high));
+      fleet.pass(3_000);
+      expect(fleet.ask("main~8/1", { kind: "recover", lost: [2, 3] })).toMatchObject({ kind: "members" });
+      expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+    }
+
+    function expectDoubt(waitsFor: readonly number[]): void {
+      fleet.pass(3_000);
+      expect(fleet.node("main/3").status()?.split).toMatchObject({ step: "in-doubt", waitsFor });
+    }
+
+    beforeEach(() => {
+      vi.spyOn(console, "error").mockReturnValue();
+      fleet = filled();
+      splitWithout(fleet, ["main/3", ...unborn]);
+      fleet.until(() => isBorn(fleet, "main~8/1"));
+    });
+    afterEach(() => void vi.restoreAllMocks());
+
+    test("the upper half stays closed while that node is silent, because it may have gone on alone", () => {
+      goOnAlone();
+      recover(fleet, ["main~8/1"]);
+      expectDoubt([1]);
+    });
+
+    test("the upper half stays closed if that node has lost its storage, because it may have added members", () => {
+      goOnAlone();
+      grow(fleet, "main~8/1", [4, 5]);
+      fleet.wipe("main~8/1");
+      recover(fleet, []);
+      expectDoubt([]);
+    });
+
+    test("the upper half stays closed if that node has a damaged step, and so can't tell what it has committed", () => {
+      damage(fleet, "main~8/1", "planned");
+      recover(fleet, []);
+      expectDoubt([]);
+    });
+
+    test("the split completes once an operator lets that node go on alone", () => {
+      recover(fleet, []);
+      expectDoubt([]);
+      goOnAlone();
+      fleet.until(() => stepOf(fleet, "main/3") === undefined);
+      expect(fleet.ask("main/3", batch(high, 4))).toMatchObject({ reason: "moved", cuts });
+    });
   });
 
   test("the upper half stays with a born node, even if the others seem never to have been born", () => {

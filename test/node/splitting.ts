@@ -2,6 +2,7 @@ import { expect } from "vitest";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Query, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
@@ -62,4 +63,21 @@ export function damage(fleet: Fleet, node: string, step: string): void {
   database.sql.exec("UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE ?", `g:%:${step}`);
   database.markDurable(database.written);
   fleet.restart(node);
+}
+
+/** Adds nodes to the group of a leader, and waits until they are voters. */
+export function grow(fleet: Fleet, leader: string, ids: readonly number[]): void {
+  const status = fleet.node(leader).status();
+  if (status === null) throw new Error(`${leader} belongs to no cluster`);
+  const { identity, configuration, configurationIndex } = status;
+  for (const id of ids) {
+    const node = fleet.node(`${identity.cluster}/${id}`);
+    const own = bootstrapIdentity(identity.cluster, id, identity.regions);
+    node.prepare({ ...own, region: "weur", configuration, configurationIndex });
+    node.start();
+  }
+  const add = ids.map((id) => ({ id, region: "weur" }));
+  fleet.ask(leader, { kind: "members", change: { add, remove: [], expectedIndex: null } });
+  fleet.until(() => ids.every((id) => fleet.node(leader).configuration?.voters.includes(id)));
+  fleet.pass(100);
 }

@@ -11,10 +11,10 @@ import { answer, confirmByName, say } from "../output.ts";
 import { pollMs, statusOf } from "./members.ts";
 import { groupsText, withSplits } from "./status.ts";
 
-const lossExplanation = `After a forced recovery a split can be in doubt: the new group may have served already. That ends by
-itself once its nodes answer. A split is also in doubt if all new nodes have lost their storage.
-If you cancel such a split, all records that the new group has acknowledged are lost. Do that only
-if its nodes or their storage are lost for good. See "A split is in doubt" in
+const lossExplanation = `After a forced recovery a split can be in doubt: the new group may have served already. That mostly
+ends by itself once its nodes answer. A split is also in doubt if all new nodes have lost their storage.
+If you cancel such a split, all records that the new group has acknowledged are lost. So if one of its
+nodes has started, recover the new group there instead. Cancel only if no such node is left. See "A split is in doubt" in
 docs/guides/incidents.md.`;
 
 const ls = command({

@@ -85,8 +85,10 @@ export class Splitter {
     const { at, regions, steps, timestamp: since } = split;
     if (split !== this.#open) return { at, regions, since, step: "clearing", waitsFor: [] };
     const step = this.#isInDoubt(split) ? "in-doubt" : steps.split === NEVER ? "copying" : "founding";
-    const isDone = (one: Contact): boolean =>
-      step === "copying" ? this.#isReady(one) : this.#isFounded(one);
+    const isDone = (one: Contact): boolean => {
+      if (step === "copying") return this.#isReady(one);
+      return this.#isFounded(one) || (step === "in-doubt" && Boolean(one.answer));
+    };
     const contacts = this.#task === this.#taskOf(split) ? this.#contacts : [];
     return { at, regions, since, step, waitsFor: contacts.filter((one) => !isDone(one)).map(({ id }) => id) };
   }
@@ -198,23 +200,8 @@ export class Splitter {
 
   #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
     const contacts = this.#contacts;
-    const [givenUp, absent, half] = [this.#count("given-up"), this.#count("absent"), contacts.length / 2];
     const isSplit = split.steps.split !== NEVER;
-    if (this.#parts.splits.isInDoubt(split)) {
-      if (contacts.some(({ answer }) => answer === undefined)) return null;
-      // A second recovery has lost the cancellation, and the new group has stopped for it.
-      const cuts = contacts.flatMap(({ answer }) => answer?.cuts ?? []);
-      if (cuts.some((cut) => cancels(cut, split))) return "cancelled";
-      // One born node is not enough: the others give up, and could leave the new group unable to serve. But if it has committed
-      // anything, it may hold acknowledged records. Then the others only seem unborn, because they have lost their storage.
-      const canServe = contacts.filter((contact) => this.#isFounded(contact)).length > half;
-      if (canServe || contacts.some(({ answer }) => answer?.hasCommitted))
-        return isSplit ? "released" : "split";
-      // Without a majority the new group has never committed anything, and never will. A node without rows does not count for that:
-      // it may have lost them, and have been a part of a majority before. Then any node that is born or silent may have the records.
-      const isUnfounded = !isSplit && givenUp + absent === contacts.length;
-      return givenUp >= half || isUnfounded ? "cancelled" : null;
-    }
+    if (this.#parts.splits.isInDoubt(split)) return this.#endOfDoubt(split);
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
     // Whichever member survives a lost majority must know of the plan. It must hold no earlier leader's step `cancelled`, which its
     // recovery would commit. An entry of this term has replaced any such step.
@@ -226,7 +213,24 @@ export class Splitter {
       ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
       : [this.#beganAt];
     const isStuck = this.#parts.now() - Math.min(...times) > this.#options.split.afterMs;
-    return isStuck || givenUp + absent + this.#count("born") > 0 ? "cancelled" : null;
+    const hasEnded = contacts.some(({ answer }) => answer && answer.state !== "pulling");
+    return isStuck || hasEnded ? "cancelled" : null;
+  }
+
+  /** The next step of a split in doubt. Null: the answers prove nothing, so only an operator can give the new group up. */
+  #endOfDoubt(split: Split): Step | null {
+    const contacts = this.#contacts;
+    if (contacts.some(({ answer }) => answer === undefined)) return null;
+    // A second recovery has lost the cancellation, and the new group has stopped for it.
+    const cuts = contacts.flatMap(({ answer }) => answer?.cuts ?? []);
+    if (cuts.some((cut) => cancels(cut, split))) return "cancelled";
+    // One born node is not enough: the others give up, and could leave the new group unable to serve. But if it has committed
+    // anything, it may hold acknowledged records.
+    const canServe = contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2;
+    if (canServe || contacts.some(({ answer }) => answer?.hasCommitted))
+      return split.steps.split === NEVER ? "split" : "released";
+    // A majority is not enough: a forced recovery lets one born node commit alone. A node without rows may have been such a node.
+    return this.#count("given-up") === contacts.length ? "cancelled" : null;
   }
 
   /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */

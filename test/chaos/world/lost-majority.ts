@@ -11,6 +11,8 @@ import { until } from "./until.ts";
 
 /** A record of this length fills a volume. */
 const volumeLength = 60_000;
+/** How long a split in doubt may take to end by itself, ms. */
+const doubtMs = 10_000;
 
 interface Described {
   readonly tail: number;
@@ -83,9 +85,19 @@ async function recover(
     });
     return (await statusOf(url, query)).members.length === 1;
   });
+  await endDoubt(scene, group, query);
   const path = pathIn(group, `without-${lost.join("-")}`);
   await untilServed(new URL(path, url), { method: "PUT" });
   return path;
+}
+
+/** Gives a new group up if its split stays in doubt. Most of its nodes were never born then, so it has acknowledged nothing. */
+async function endDoubt(scene: Scene, group: string, query: string): Promise<void> {
+  const splitNow = async () => (await statusOf(scene.cluster.url, query)).split;
+  if (await until(async () => (await splitNow())?.step !== "in-doubt", doubtMs)) return;
+  const path = `/v1/clusters/main/groups/${group}/splits/${(await splitNow())?.into}`;
+  await ask(scene, "DELETE", `${path}?accept_data_loss=true`);
+  scene.marks.count("split in doubt given up");
 }
 
 /** Gives the survivor new members, unless it has some. */

@@ -36,7 +36,7 @@ export const splitMutants: readonly SplitMutant[] = [
     name: "split: the rows are released once most new nodes are born",
     file: splitter,
     original: "contacts.every((contact) => this.#isFounded(contact))",
-    fault: 'this.#count("born") > half',
+    fault: 'this.#count("born") > contacts.length / 2',
     seed: 2,
   },
   {
@@ -147,8 +147,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: one born node releases a split in doubt",
     file: splitter,
-    original: "contacts.filter((contact) => this.#isFounded(contact)).length > half",
-    fault: 'this.#count("born") > 0 && givenUp <= half',
+    original: "contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2",
+    fault: 'this.#count("born") > 0',
     seed: 461,
   },
   {

@@ -35,6 +35,7 @@ export class Finale {
     network.barriers.clear();
     for (const machine of network.machines) machine.heal();
     world.say(() => "the faults are over");
+    this.#operator.endDoubts();
     await this.#until("all groups serve", () => this.#unserved());
     await this.#until("all logs are read", () => this.#unread());
     await this.#until("all splits end", async () => {

@@ -66,8 +66,7 @@ export class Nemesis {
     const isServing = oracle.ledgers.some((one) => one.group === group && one.last > one.bornAt);
     if (!isServing || !this.#world.strikes(0.5, "a new group is given up, and comes back")) return;
     this.#cut((from, to) => (from.group === group) !== (to.group === group), 20);
-    oracle.abandoned.add(group);
-    this.#world.scheduler.after(this.#world.timeoutMs, () => this.#operator.cancel(leader, at, true));
+    this.#world.scheduler.after(this.#world.timeoutMs, () => this.#operator.giveUp(leader, at));
   }
 
   /** A leader has just written a step, or has learned of one. */

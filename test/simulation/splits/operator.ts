@@ -32,7 +32,7 @@ export class Operator {
     const { plan, random } = world;
     const atLeader = (everyMs: number, act: (leader: Machine) => void): void =>
       world.repeat(everyMs, () => {
-        const leaders = this.#network.machines.filter((one) => one.status?.role === "leader" && !one.isLost);
+        const leaders = this.#leaders;
         if (leaders.length > 0) act(random.pick(leaders));
       });
     atLeader(plan.splitEveryMs, (leader) => {
@@ -53,6 +53,37 @@ export class Operator {
     acceptsLoss = !this.#world.plan.losesMajority && this.#world.plan.decay !== "wipe",
   ): void {
     this.#ask(leader, { kind: "split", cancel: { at, acceptsLoss } });
+  }
+
+  /** Cancels a split in doubt. Only this permits the loss of what the new group has committed. */
+  giveUp(leader: Machine, at: number): void {
+    this.#network.oracle.abandoned.add(groupNameAt("main", at));
+    this.cancel(leader, at, true);
+  }
+
+  /** Does what the runbook says about a doubt that stays, once the faults are over. `known`: the groups in doubt at the last look. */
+  endDoubts(known: readonly string[] = []): void {
+    const inDoubt = this.#leaders.flatMap((leader) => {
+      const { step, at = 0 } = leader.status?.split ?? {};
+      return step === "in-doubt" ? { leader, at, group: groupNameAt("main", at) } : [];
+    });
+    for (const { leader, at, group } of inDoubt) {
+      const isWhole = this.#network.machines.every(
+        (one) => one.group !== group || !(one.isDead || one.isLost),
+      );
+      if (isWhole || !known.includes(group) || this.isRecovering) continue;
+      const ledger = this.#ledgerOf(group);
+      const [survivor] = ledger === undefined ? [] : this.#survivors(ledger);
+      this.#world.marks.count(`reached: a doubt stayed, ${survivor ? "with" : "without"} a born node`);
+      if (ledger !== undefined && survivor !== undefined) this.#recover(ledger, survivor);
+      else this.giveUp(leader, at);
+    }
+    const groups = inDoubt.map(({ group }) => group);
+    this.#world.scheduler.after(20 * this.#world.timeoutMs, () => this.endDoubts(groups));
+  }
+
+  get #leaders(): readonly Machine[] {
+    return this.#network.machines.filter((one) => one.status?.role === "leader" && !one.isLost);
   }
 
   /** Lets one of at least three voters lose its storage, once in each group. */
@@ -81,21 +112,20 @@ export class Operator {
 
   /** A group that has begun a split of its own is spared. */
   #wipeAll(group: string): void {
-    const { machines, oracle } = this.#network;
+    const { machines } = this.#network;
     const own = machines.filter((one) => one.group === group);
     const isParent =
       own.some(({ status }) => status?.split && groupNameAt("main", status.split.at) !== group) ||
       machines.some(({ status }) => status?.identity.origin?.group === group);
     if (isParent || !this.#world.strikes(1, "storage lost, all of a new group")) return;
-    oracle.abandoned.add(group);
     this.#wiped.add(group);
     for (const machine of own) machine.wipe();
   }
 
   /** Does what the runbook says about nodes that have lost their storage, also when the faults are over. */
   #tend(): void {
-    const { machines, oracle } = this.#network;
-    const leaders = machines.filter((one) => one.status?.role === "leader" && !one.isLost);
+    const { oracle } = this.#network;
+    const leaders = this.#leaders;
     for (const ledger of oracle.ledgers.filter(({ group }) => this.#wiped.has(group))) {
       const { group, from, parent, configuration } = ledger;
       const dead = configuration.voters.filter((id) => this.#network.machine(group, id).isDead);
@@ -104,11 +134,9 @@ export class Operator {
       const [survivor] = this.#survivors(ledger);
       if (dead.length < configuration.voters.length / 2)
         for (const leader of leaders.filter((one) => one.group === group)) this.replace(leader, first);
-      else if (parent?.step(from, "released") === null) {
-        oracle.abandoned.add(group);
-        for (const leader of leaders.filter((one) => one.group === parent.group))
-          this.cancel(leader, from, true);
-      } else if (survivor !== undefined && !this.isRecovering) this.#recover(ledger, survivor);
+      else if (parent?.step(from, "released") === null)
+        for (const leader of leaders.filter((one) => one.group === parent.group)) this.giveUp(leader, from);
+      else if (survivor !== undefined && !this.isRecovering) this.#recover(ledger, survivor);
     }
     this.#world.scheduler.after(8 * this.#world.timeoutMs, () => this.#tend());
   }

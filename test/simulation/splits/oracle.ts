@@ -19,7 +19,7 @@ import type { SplitWorld } from "./world.ts";
 export class Oracle {
   /** The names of the logs of which a forced recovery has lost or revived entries. Nothing is promised for them. */
   readonly harmed = new Set<string>();
-  /** The groups that an operator may give up, with all that they have committed. */
+  /** The groups whose loss an operator has accepted, with all that they have committed. */
   readonly abandoned = new Set<string>();
   /** The names of which a forced recovery has left the two halves of a split with different lives. Only they may lead in a circle. */
   readonly #disputed = new Set<string>();
