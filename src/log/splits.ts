@@ -11,9 +11,10 @@ import type { Document } from "./view.ts";
  * - `released`: the new group needs no more rows of the old one.
  * - `cleared`: this group has deleted the logs of the other one. Each of the two groups writes this step for itself: the old one once
  *   all its members hold `released`, and the new one after that. From then on the split can't be cancelled.
+ * - `abandoned`: an operator has given the new group up. The split is cancelled once all members hold this step.
  * - `cancelled`: the old group keeps the slots, and the new group's name is not used again. If the new group runs, it copies this step.
  */
-export type Step = "planned" | "split" | "released" | "cleared" | "cancelled";
+export type Step = "planned" | "split" | "released" | "cleared" | "abandoned" | "cancelled";
 
 /** What a Worker must know of a split, to find the new group. */
 export interface Cut {
@@ -84,7 +85,14 @@ export function splitsIn(documents: readonly Document[]): readonly Split[] {
 }
 
 function planOf(at: number, [regions, recoveryTerm, group, known]: readonly unknown[]): Split {
-  const steps = { planned: NEVER, split: NEVER, released: NEVER, cleared: NEVER, cancelled: NEVER };
+  const steps = {
+    planned: NEVER,
+    split: NEVER,
+    released: NEVER,
+    cleared: NEVER,
+    abandoned: NEVER,
+    cancelled: NEVER,
+  };
   const plan = { at, regions: toList(regions).map(toText), recoveryTerm: toNatural(recoveryTerm) };
   const nodes = toList(known)
     .map((node) => toList(node))

@@ -18,7 +18,14 @@ import { madeLog } from "../storage/fixture.ts";
 const regions = ["weur", "enam", "apac"];
 const origin = { group: "main", nodes: [{ id: 4, region: "weur" }] };
 const plan = encodePlan(regions, 1.7e12, origin);
-const none = { planned: NEVER, split: NEVER, released: NEVER, cleared: NEVER, cancelled: NEVER };
+const none = {
+  planned: NEVER,
+  split: NEVER,
+  released: NEVER,
+  cleared: NEVER,
+  abandoned: NEVER,
+  cancelled: NEVER,
+};
 
 function stepAt(index: number, at: number, step: Step, value = encodeStep()): Document {
   return { key: stepKey(at, step), value, version: toIndex(index), timestamp: 100 * index };

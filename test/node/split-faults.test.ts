@@ -69,7 +69,8 @@ test("an operator can take the upper half back once all new nodes have lost thei
   fleet.passes = () => true;
   fleet.until(() => stepOf(fleet) === "in-doubt");
   expect(cancel(false)).toMatchObject({ reason: "in-doubt" });
-  expect(cancel(true)).toMatchObject({ kind: "split", cuts: [{ isCancelled: true }] });
+  expect(cancel(true)).toMatchObject({ kind: "split" });
+  fleet.until(() => fleet.node("main/1").status()?.cuts?.[0]?.isCancelled === true);
   expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { kind: "appended", start: 3 } });
 });
 
@@ -335,6 +336,28 @@ describe("a new group that an operator may still give up", () => {
         cuts: [{ isCancelled: true }],
       });
     expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining([...volumes]));
+  });
+
+  test("is not stopped by a cancellation that a second recovery loses, so that one group keeps the logs", () => {
+    const apart = (some: readonly string[], from: string, to: string) =>
+      some.includes(from) === some.includes(to);
+    reachOnly();
+    fleet.pass(3_000);
+    fleet.ask("main/3", { kind: "recover", lost: [1, 2] });
+    fleet.passes = (from, to) => apart(["main/3", "main/4", "main/5"], from, to);
+    grow(fleet, "main/3", [4, 5]);
+    fleet.passes = (from, to) => apart(["main/3", "main/4"], from, to) && ![from, to].includes("main/5");
+    expect(fleet.ask("main/3", cancel)).toMatchObject({ kind: "split" });
+    fleet.pass(3_000);
+    expect(fleet.ask("main/5", { kind: "recover", lost: [3, 4] })).toMatchObject({ kind: "members" });
+    reachOnly("main/5");
+    fleet.pass(6_000);
+    // The new group has never heard of node 5, so a lost node answers its question first.
+    reachOnly("main/3");
+    fleet.ask("main~8/1", described(high));
+    fleet.pass(3_000);
+    const answers = ["main/5", "main~8/1"].map((node) => fleet.ask(node, described(high)));
+    expect(answers.filter(({ kind }) => kind === "result")).toMatchObject([{ result: { tail: 6 } }]);
   });
 
   test("is not released if it has stopped, even if the old group has forgotten that it gave it up", () => {

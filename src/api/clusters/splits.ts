@@ -60,7 +60,12 @@ export const cancelSplit = route({
       .default("false")
       .describe("Needed for a split in doubt. Whatever the new group has acknowledged is lost for good."),
   }),
-  responses: { 204: { description: "It is cancelled." } },
+  responses: {
+    204: {
+      description:
+        "It is cancelled. After a doubt, the logs come back once all members of the group know that.",
+    },
+  },
   async handle({ c, params, query, visit }) {
     const cancel = { at: firstSlotOf(`~${params.into}`), acceptsLoss: query.accept_data_loss === "true" };
     await send(await reachGroup(await visit(), params.group), { cancel });

@@ -103,7 +103,8 @@ export class Splitter {
    */
   #isInDoubt(split: Split): boolean {
     const isAsked = split.steps.split !== NEVER && this.#task === this.#taskOf(split);
-    return this.#parts.splits.isInDoubt(split) || (isAsked && this.#count("absent") === split.regions.length);
+    const isWiped = isAsked && this.#count("absent") === split.regions.length;
+    return this.#parts.splits.isInDoubt(split) || isWiped || split.steps.abandoned !== NEVER;
   }
 
   /** How many nodes of the new group were in a state at their last answer. */
@@ -147,9 +148,11 @@ export class Splitter {
     if (splits.all.some((split) => split.at === at && split.steps.cancelled !== NEVER)) return at;
     const split = this.#open;
     if (split?.at !== at) return "no-such-split";
-    if (this.#isInDoubt(split) && !acceptsLoss) return "in-doubt";
-    if (!this.#isInDoubt(split) && split.steps.split !== NEVER) return "no-such-split";
-    return this.#write(at, "cancelled") ? at : "not-leader";
+    if (split.steps.abandoned !== NEVER) return at;
+    const isInDoubt = this.#isInDoubt(split);
+    if (isInDoubt && !acceptsLoss) return "in-doubt";
+    if (!isInDoubt && split.steps.split !== NEVER) return "no-such-split";
+    return this.#write(at, isInDoubt ? "abandoned" : "cancelled") ? at : "not-leader";
   }
 
   /** Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper each time. */
@@ -201,12 +204,15 @@ export class Splitter {
   #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
     const contacts = this.#contacts;
     const isSplit = split.steps.split !== NEVER;
+    const allHold = (index: number): boolean =>
+      [...peers.values()].every(({ matchIndex }) => matchIndex >= index);
+    // The new group stops for good when it hears of a cancellation. So no forced recovery may lose the decision and then release it.
+    if (split.steps.abandoned !== NEVER) return allHold(split.steps.abandoned) ? "cancelled" : null;
     if (this.#parts.splits.isInDoubt(split)) return this.#endOfDoubt(split);
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
     // Whichever member survives a lost majority must know of the plan. It must hold no earlier leader's step `cancelled`, which its
     // recovery would commit. An entry of this term has replaced any such step.
-    const needed = Math.max(split.steps.planned, termStart);
-    const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
+    const isKnown = allHold(Math.max(split.steps.planned, termStart));
     if (isKnown && contacts.every((contact) => this.#isReady(contact))) return "split";
     // A node that has all rows gets no more while the group is idle, but it is not stuck.
     const times = isKnown
@@ -221,7 +227,7 @@ export class Splitter {
   #endOfDoubt(split: Split): Step | null {
     const contacts = this.#contacts;
     if (contacts.some(({ answer }) => answer === undefined)) return null;
-    // A second recovery has lost the cancellation, and the new group has stopped for it.
+    // A recovery at a node that was not a member has lost the cancellation, and the new group has stopped for it.
     const cuts = contacts.flatMap(({ answer }) => answer?.cuts ?? []);
     if (cuts.some((cut) => cancels(cut, split))) return "cancelled";
     // One born node is not enough: the others give up, and could leave the new group unable to serve. But if it has committed

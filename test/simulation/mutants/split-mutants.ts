@@ -112,7 +112,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the step is written before all members hold the plan",
     file: splitter,
-    original: "matchIndex >= needed",
+    original: "allHold(Math.max(split.steps.planned, termStart))",
     fault: "true",
     seed: 332,
   },
