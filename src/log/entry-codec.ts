@@ -141,11 +141,8 @@ export const decodePart = (bytes: Uint8Array): readonly Entry[] => unpack(bytes)
 
 /** Whether these are the bytes that a volume's entry names. */
 export function isIntactPart(bytes: Uint8Array, { length, checksum }: VolumePart): boolean {
-  return bytes.length === length && checksumOf(bytes) === checksum;
+  return bytes.length === length && crc32c(bytes) === checksum;
 }
-
-/** CRC-32C of a part of a volume. */
-export const checksumOf = (bytes: Uint8Array): number => crc32c(bytes);
 
 function toEntry(value: unknown): Entry {
   const [index, term, checksum, data] = toList(value);

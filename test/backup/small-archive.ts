@@ -1,11 +1,12 @@
 import { archival, nameOf, nextVolume } from "../../src/log/archive.ts";
 import { concat } from "../../src/log/bytes.ts";
-import { checksumOf, encodePart } from "../../src/log/entry-codec.ts";
+import { encodePart } from "../../src/log/entry-codec.ts";
 import { allSlots, slotOfLife } from "../../src/log/slot.ts";
 import { toSeq, type Volume } from "../../src/log/types.ts";
 import { PartCache } from "../../src/node/archive/part-cache.ts";
 import { PartsMissing } from "../../src/node/archive/reading.ts";
 import { resultOf } from "../../src/node/reading/queries.ts";
+import { crc32c } from "../../src/raft/crc32c.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { toStoredBatch } from "../../src/storage/row.ts";
@@ -46,7 +47,7 @@ export class SmallArchive {
         until: toSeq(start + count),
         timestamp,
         length: piece.length,
-        checksum: checksumOf(piece),
+        checksum: crc32c(piece),
       };
     });
     const bytes = view.batchAt(life.id, until - 1)?.bytes ?? 0;

@@ -1,6 +1,6 @@
 import { archival, nameOf, nextVolume } from "../../log/archive.ts";
 import { concat } from "../../log/bytes.ts";
-import { checksumOf, encodePart, isIntactPart } from "../../log/entry-codec.ts";
+import { encodePart, isIntactPart } from "../../log/entry-codec.ts";
 import { holds, slotOfLife } from "../../log/slot.ts";
 import type { Span } from "../../log/sweep.ts";
 import {
@@ -12,6 +12,7 @@ import {
   type VolumePart,
 } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
+import { crc32c } from "../../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../raft/types.ts";
 import { toStoredBatch } from "../../storage/row.ts";
 import { Looks, type Notes } from "../chores/notes.ts";
@@ -157,7 +158,7 @@ export class Archiver {
     const piece = encodePart(entries);
     const end = toSeq(last.start + last.count);
     pieces.push(piece);
-    parts.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: checksumOf(piece) });
+    parts.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
     // The span was measured by its records. Whole entries can be many times as large, and all of a volume is in memory.
     const { volumeBytes, partBytes } = this.#options;
     const isFull =

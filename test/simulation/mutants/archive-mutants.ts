@@ -45,8 +45,8 @@ export const archiveMutants: readonly Mutant[] = [
   {
     name: "damaged bytes are taken for a volume",
     file: "src/log/entry-codec.ts",
-    original: "return bytes.length === length && checksumOf(bytes) === checksum;",
-    fault: "return bytes.length === length || checksumOf(bytes) === checksum;",
+    original: "return bytes.length === length && crc32c(bytes) === checksum;",
+    fault: "return bytes.length === length || crc32c(bytes) === checksum;",
   },
   {
     name: "a volume goes before all members know of the trim",
