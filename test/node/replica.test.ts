@@ -5,6 +5,7 @@ import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
 import { SqliteView } from "../../src/storage/sqlite-view.ts";
+import type { Page } from "../../src/transport/protocol.ts";
 import { between } from "../raft/harness/messages.ts";
 import { appendTo, command, configuration, madeLog, noop } from "../storage/fixture.ts";
 import { FakeHost } from "./fake-host.ts";
@@ -56,10 +57,10 @@ class Follower {
 
 const from = between(1, 2).in(1);
 
-function appended(index: number, start: number): Entry {
-  const { count, records } = appendTo("a");
-  const entry = { kind: "append", timestamp: 1, log, start: toSeq(start), bytes: 0, count, records } as const;
-  return command(index, { ...entry, producer: null });
+function appended(index: number, start: number, length = 1, to = log): Entry {
+  const { count, records } = appendTo("a", { count: length });
+  const entry = { kind: "append", timestamp: 1, start: toSeq(start), bytes: 0, count, records } as const;
+  return command(index, { ...entry, log: to, producer: null });
 }
 
 function segment(prevIndex: number, lastIndex: number, entries: readonly Entry[]): Message {
@@ -88,6 +89,26 @@ describe("a node shows what is committed, and all of it", () => {
     expect(tails).toHaveBeenCalledOnce();
     follower.hear(from.append({ prevIndex: 3, prevTerm: 1, entries: [], commitIndex: 3 }));
     expect(read()).toMatchObject({ tail: 2 });
+  });
+
+  it("from one read of a batch for all pages within it", () => {
+    const follower = new Follower();
+    const other = command(4, madeLog("b", 0, 1));
+    const ofOther = appended(5, 0, 3, toIndex(4));
+    const entries = [made, appended(2, 0, 3), appended(3, 3, 2), other, ofOther];
+    follower.hear(from.append({ entries, commitIndex: 5 }));
+    using reads = vi.spyOn(follower.host.storage, "batchEntries");
+    const read = (name: string, seq: number, recordsMax: number) => {
+      const query = { name, from: { at: "seq", seq }, until: null, recordsMax, bytesMax: 1_000 } as const;
+      const page = follower.node.replica?.page(query, toIndex(5)) as Page;
+      return { starts: page.batches.map(({ start }) => start), reads: reads.mock.calls.length };
+    };
+    expect(read("a", 0, 1)).toEqual({ starts: [0], reads: 1 });
+    expect(read("a", 1, 2)).toEqual({ starts: [0], reads: 1 });
+    expect(read("a", 2, 2)).toEqual({ starts: [0, 3], reads: 2 });
+    expect(read("a", 4, 9)).toEqual({ starts: [3], reads: 2 });
+    expect(read("a", 2, 1)).toEqual({ starts: [0], reads: 3 });
+    expect(read("b", 2, 1)).toEqual({ starts: [0], reads: 4 });
   });
 
   it("nothing after a restart, until it hears what is committed", () => {

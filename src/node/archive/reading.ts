@@ -37,12 +37,29 @@ export class Reading {
   readonly #cache: PartCache;
   readonly #upTo: Index;
   readonly view: LogView;
+  /** The batch that was read last. */
+  #last: { readonly log: LogId; readonly batch: StoredBatch } | null = null;
 
-  constructor(storage: Storage, cache: PartCache, upTo: Index, view: LogView) {
+  constructor(storage: Storage, cache: PartCache, upTo: Index, view = storage.view(upTo)) {
     this.#storage = storage;
     this.#cache = cache;
     this.#upTo = upTo;
     this.view = view;
+  }
+
+  /**
+   * The batches of `entries`. A range within the batch that was read last needs no row and no checksum. So all long polls that
+   * one commit wakes share one read, and so do small pages of one large batch.
+   */
+  batches(range: Omit<BatchRange, "upTo">, archived: number): readonly StoredBatch[] {
+    const { log, from, until, recordsMax } = range;
+    const kept = this.#last?.log === log ? this.#last.batch : null;
+    const end = Math.min(until, from + recordsMax);
+    if (kept !== null && kept.start <= from && end <= kept.start + kept.count) return [kept];
+    const batches = this.entries(range, archived).map(toStoredBatch);
+    const batch = batches.at(-1);
+    this.#last = batch === undefined ? null : { log, batch };
+    return batches;
   }
 
   /**

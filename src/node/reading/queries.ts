@@ -46,7 +46,7 @@ const emptyCache = new PartCache(null);
 
 /**
  * Answers a query as of `upTo`, from the node's rows and cached parts of volumes. Returns `PartsMissing` if more parts must
- * be fetched first. `slots` and `view` are those of the group as of `upTo`. Throws `StorageError` if this copy is damaged.
+ * be fetched first. `slots` and `reading` are those of the group as of `upTo`. Throws `StorageError` if this copy is damaged.
  */
 export function resultOf(
   query: Exclude<Query, PullQuery>,
@@ -54,10 +54,10 @@ export function resultOf(
   upTo: Index,
   cache = emptyCache,
   slots = allSlots,
-  view = storage.view(upTo),
+  reading = new Reading(storage, cache, upTo),
 ): QueryResult | PartsMissing {
   try {
-    return evaluate(query, storage, upTo, cache, slots, view);
+    return evaluate(query, storage, upTo, cache, slots, reading);
   } catch (error) {
     if (error instanceof PartsMissing) return error;
     throw error;
@@ -71,13 +71,13 @@ export function evaluate(
   upTo: Index,
   cache = emptyCache,
   slots = allSlots,
-  view = storage.view(upTo),
+  reading = new Reading(storage, cache, upTo),
 ): QueryResult {
+  const { view } = reading;
   if (query.kind === "names") return { kind: "names", names: namesIn(slots, { ...query, upTo }, storage) };
   if (query.kind === "rows") return rows(query, storage, upTo, slots);
   if (query.kind === "usage") return usageOf(query, storage, upTo, slots);
   if (query.kind === "quotas") return { kind: "quotas", quotas: storedQuotas(query.tenant, view) };
-  const reading = new Reading(storage, cache, upTo, view);
   if (query.kind === "archived") return archived(query, reading, slots);
   if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
   if (query.kind === "ends")
@@ -311,7 +311,7 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], room: Room): re
   for (const { log, from, until, archived } of spans) {
     if (recordsMax <= 0 || bytesMax <= 0) break;
     const range = { log, from: toSeq(from), until: toSeq(until), recordsMax, bytesMax };
-    const found = reading.entries(range, archived).map((entry) => cutAt(until, toStoredBatch(entry)));
+    const found = reading.batches(range, archived).map((batch) => cutAt(until, batch));
     requireDense(log, from, found);
     batches.push(...found);
     const covered = endOf(found) ?? from;

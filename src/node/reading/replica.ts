@@ -1,6 +1,5 @@
 import { holds, type Slots } from "../../log/slot.ts";
 import type { LogId, Seq } from "../../log/types.ts";
-import type { LogView } from "../../log/view.ts";
 import { isMember } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index } from "../../raft/types.ts";
@@ -8,7 +7,7 @@ import type { Intact, Storage } from "../../storage/contract.ts";
 import type { Pace } from "../../transport/pace.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../transport/protocol.ts";
 import type { PartCache, PartsReader } from "../archive/part-cache.ts";
-import type { PartsMissing } from "../archive/reading.ts";
+import { type PartsMissing, Reading } from "../archive/reading.ts";
 import type { Splits } from "../groups/splits.ts";
 import type { NodeParts } from "../host.ts";
 import { resultOf } from "./queries.ts";
@@ -28,7 +27,7 @@ export class Replica {
   readonly #splits: Splits;
   readonly #cache: PartCache;
   readonly #intact: Intact;
-  #last: { readonly upTo: Index; readonly view: LogView } | null = null;
+  #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
   constructor({ raft, storage, splits, intact }: NodeParts, cache: PartCache, pace: Pace) {
     this.pace = pace;
@@ -68,7 +67,7 @@ export class Replica {
 
   /** Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log here. */
   hasNews({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
-    const view = this.#view(upTo);
+    const { view } = this.#reading(upTo);
     const life = view.life(name);
     const isOver = life === null || life.id !== log || life.deleted || life.state.closed;
     return isOver || !holds(this.#splits.slotsAt(upTo), life) || view.tail(log).seq > next;
@@ -88,18 +87,17 @@ export class Replica {
     return this.#intact(() =>
       query.kind === "pull"
         ? this.#splits.pulled(query, upTo)
-        : resultOf(query, this.#storage, upTo, this.#cache, this.#splits.slotsAt(upTo), this.#view(upTo)),
+        : resultOf(query, this.#storage, upTo, this.#cache, this.#splits.slotsAt(upTo), this.#reading(upTo)),
     );
   }
 
   /** The logs as of a committed entry never change. So all reads between two commits look up a log's life and tail only once. */
-  #view(upTo: Index): LogView {
-    if (this.#last?.upTo !== upTo)
-      this.#last = {
-        upTo,
-        view: new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#storage, rememberedMax),
-      };
-    return this.#last.view;
+  #reading(upTo: Index): Reading {
+    if (this.#last?.upTo !== upTo) {
+      const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#storage, rememberedMax);
+      this.#last = { upTo, reading: new Reading(this.#storage, this.#cache, upTo, view) };
+    }
+    return this.#last.reading;
   }
 
   /** As `PartCache.fetch`. */
