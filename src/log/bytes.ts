@@ -13,6 +13,16 @@ export const viewOf = (bytes: Uint8Array): DataView =>
 const base64Digits = utf8.encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 const padding = 0x3d;
 
+const samples: object[] = [];
+
+/**
+ * Keeps an object of a class whose methods run for each record. If a full garbage collection finds no object of a class, V8
+ * forgets their shape, and drops all code that it has optimized for it. Large batches cause such a collection several times a second.
+ */
+export function keepShape(sample: object): void {
+  samples.push(sample);
+}
+
 /** Puts bytes together in one buffer, which grows when it must. */
 export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
@@ -108,6 +118,8 @@ export class ByteWriter {
     this.#copying = null;
   }
 }
+
+keepShape(new ByteWriter(0));
 
 /** The bytes of all parts, one after the other. */
 export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {

@@ -1,5 +1,5 @@
 import { firstFormat, newestFormat } from "../raft/format.ts";
-import { ByteWriter, concat, viewOf } from "./bytes.ts";
+import { ByteWriter, concat, keepShape, viewOf } from "./bytes.ts";
 import { CodecError, packText } from "./packed.ts";
 import type { Batch } from "./types.ts";
 
@@ -263,3 +263,6 @@ export class BatchReader {
     return start;
   }
 }
+
+keepShape(new BatchWriter(0, 0));
+keepShape(new BatchReader(headOf(0)));

@@ -1,4 +1,4 @@
-import { viewOf } from "../../log/bytes.ts";
+import { keepShape, viewOf } from "../../log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../../log/limits.ts";
 import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../log/records.ts";
 import type { AppendCommand } from "../../log/types.ts";
@@ -192,6 +192,8 @@ class RecordTaker {
     return this.#headers.length === count ? end : none;
   }
 }
+
+keepShape(new RecordTaker(new Uint8Array()));
 
 function isAt(bytes: Uint8Array, start: number, part: Uint8Array): boolean {
   for (let i = 0; i < part.length; i += 1) if (bytes[start + i] !== part[i]) return false;

@@ -1,4 +1,4 @@
-import { ByteWriter } from "../../log/bytes.ts";
+import { ByteWriter, keepShape } from "../../log/bytes.ts";
 import type { StoredAppSnapshot } from "../../log/documents.ts";
 import { BatchReader, type LogRecord } from "../../log/records.ts";
 import type { Page } from "../../transport/protocol.ts";
@@ -129,7 +129,7 @@ export class RecordJson {
   /** Whether line ends become spaces, so that each record is one line. */
   readonly #isLine: boolean;
   /** The last timestamp and its text are kept, because all records of a batch have the same time. */
-  #timestamp = -1;
+  #timestamp = Number.NaN;
   #time: Uint8Array = noBytes;
 
   constructor(out: ByteWriter, { isLine }: { readonly isLine: boolean }) {
@@ -184,6 +184,8 @@ export class RecordJson {
     }
   }
 }
+
+keepShape(new RecordJson(new ByteWriter(0), { isLine: false }));
 
 function hasLineEnd(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at += 1) if (isLineEnd(bytes[at])) return true;
