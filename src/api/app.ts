@@ -8,10 +8,11 @@ import { type AppEnv, type Env, prefixOf } from "../http/env.ts";
 import { FaceRouter, LazyApp } from "../http/lazy-app.ts";
 import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { logRequests } from "../http/request-log.ts";
-import { isStreamPath } from "../http/scope.ts";
+import { isStreamPath, routingPaths } from "../http/scope.ts";
 import { Admission } from "../routing/admission.ts";
 import { routesIn } from "../routing/lazy-routes.ts";
 import type { Api } from "../routing/visit.ts";
+import { hotRoute } from "./hot-route.ts";
 
 const log = "/v1/logs/{log}";
 const cluster = "/v1/clusters/{cluster}";
@@ -95,15 +96,21 @@ export function createApp(api: Api): LazyApp {
     // The Durable Streams API has CORS rules of its own.
     return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
   };
+  for (const method of ["get", "post"]) {
+    const handler = app.handlerOf(`${method} ${log}/records`);
+    app.on(method, routingPaths(`${log}/records`), hotRoute(handler, { admit, onError }));
+  }
   app.use(logRequests, uncached, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
   for (const addTo of modules) addTo(app, api);
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
   app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
-  app.onError((error, c) =>
-    problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env)),
-  );
+  app.onError(onError);
   return app;
+}
+
+function onError(error: unknown, c: Context<AppEnv>): Response {
+  return problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env));
 }
 
 /** Keeps an answer out of caches, unless it has a rule of its own. Cloudflare would keep an answer without a rule for two hours. */

@@ -174,18 +174,22 @@ const unwantedBytesMax = 16_777_216;
  * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
  * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
  */
-export const finishBody: MiddlewareHandler = async (c, next) => {
-  await next();
-  const { raw } = c.req;
-  const length = c.req.header("Content-Length");
-  if (length !== undefined && !raw.bodyUsed) payers.get(raw)?.payForBody(-Number(length));
+export async function dropRestOf(request: Request): Promise<void> {
+  const length = request.headers.get("Content-Length");
+  if (length !== null && !request.bodyUsed) payers.get(request)?.payForBody(-Number(length));
   // A body of known length is read as a whole, or not at all.
-  if (length !== undefined && (raw.bodyUsed || Number(length) > unwantedBytesMax)) return;
-  const { body } = raw;
+  if (length !== null && (request.bodyUsed || Number(length) > unwantedBytesMax)) return;
+  const { body } = request;
   if (body === null || body.locked) return;
   // A failure means that the client is gone, so the answer does not matter.
-  const dropped = readChunks(raw, unwantedBytesMax, () => {}).catch(() => body.cancel());
+  const dropped = readChunks(request, unwantedBytesMax, () => {}).catch(() => body.cancel());
   await inTime(dropped).catch(() => undefined);
+}
+
+/** Calls `dropRestOf` after the route. */
+export const finishBody: MiddlewareHandler = async (c, next) => {
+  await next();
+  await dropRestOf(c.req.raw);
 };
 
 /** The text of an answer. Null if it has more than `bytesMax`, or too many chunks; the rest is not read. */

@@ -74,9 +74,11 @@ function queryTokens(c: Context): readonly string[] {
   return c.req.queries(ACCESS_TOKEN) ?? [];
 }
 
+export const hasQueryToken = (c: Context): boolean => queryTokens(c).length > 0;
+
 /** Keeps the answer to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750 §5.3). */
 export const hideQueryToken: MiddlewareHandler<AppEnv> = (c, next) =>
-  queryTokens(c).length === 0 ? next() : hidden(c, next);
+  hasQueryToken(c) ? hidden(c, next) : next();
 
 async function hidden(c: Context<AppEnv>, next: Next): Promise<void> {
   await next();

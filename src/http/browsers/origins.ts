@@ -40,8 +40,12 @@ function originIn(text: string): string | null {
 /** Names (RFC 6761 §6.3) and addresses of the machine itself. */
 const loopbackHost = /^(?:(?:[^.]+\.)*localhost|127(?:\.\d+){3}|\[::1\])$/;
 
+/** How most URLs of a local cluster begin. They need not be parsed. */
+const usualLoopback = /^http:\/\/(?:127\.0\.0\.1|localhost):\d+\//;
+
 /** Whether a URL, or an origin, belongs to the machine itself. */
 export function isLoopback(text: string): boolean {
+  if (usualLoopback.test(text)) return true;
   const url = URL.parse(text);
   return url !== null && loopbackHost.test(url.hostname);
 }
