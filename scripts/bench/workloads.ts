@@ -39,6 +39,8 @@ export const workloads = {
     yardstick: naive,
   },
   "get-local": { title: "Read one record as the server has it, 1 connection", yardstick: naive },
+  "get-rows": { title: "Read records one by one, each from a batch of its own", yardstick: naive },
+  "get-batch": { title: "Read records one by one from a batch of 1,000", yardstick: naive },
   "tail-1": { title: "Delay of a record to one tail, 20 records a second", yardstick: naive },
   "tail-100": { title: "Delay of a record to each of 100 tails, 100 records a second", yardstick: naive },
   "tail-1000": { title: "Delay of a record to each of 1,000 tails, 20 records a second", yardstick: naive },

@@ -6,6 +6,10 @@ import { applyLoad, type LoadRequest } from "./load.ts";
 export const RECORD = "x".repeat(100);
 /** The size of the log that is read. */
 export const READ_RECORDS = 1_000_000;
+/** The size of the logs of which single records are read. */
+export const SHORT_RECORDS = 1_000;
+
+type Prepare = NonNullable<Work["prepare"]>;
 
 const BATCH_CONNECTIONS = 8;
 const PAGE_RECORDS = 1_000;
@@ -23,11 +27,18 @@ export function singleAppends(request: LoadRequest): Works {
 }
 
 /** Requests that read one record, over one connection: with all that was acknowledged before, or what the server has. */
-export function singleReads(linearizable: LoadRequest, local: LoadRequest): Works {
+export function singleReads(linearizable: LoadRequest, local: LoadRequest, prepare?: Prepare): Works {
   return {
-    "get-linearizable": overHttp(1, 1, same(linearizable)),
-    "get-local": overHttp(1, 1, same(local)),
+    "get-linearizable": { ...overHttp(1, 1, same(linearizable)), ...(prepare && { prepare }) },
+    "get-local": { ...overHttp(1, 1, same(local)), ...(prepare && { prepare }) },
   };
+}
+
+/** Reads a short log record by record, and begins again at its end. */
+export function readsInTurn(pathOf: (seq: number) => string, prepare: Prepare): Work {
+  let reads = 0;
+  const next = (): LoadRequest => ({ method: "GET", path: pathOf(reads++ % SHORT_RECORDS) });
+  return { ...overHttp(1, 1, () => next), prepare };
 }
 
 /** Batches in all formats. A contender that does not know records takes the body as one. */
@@ -45,7 +56,7 @@ export function batches(path: string): Works {
 }
 
 /** Reads a log page by page, and begins again at its end. */
-export function pages(path: string, accept: string, prepare: Work["prepare"] & {}): Work {
+export function pages(path: string, accept: string, prepare: Prepare): Work {
   const requests = () => {
     let from = 0;
     return (): LoadRequest => {

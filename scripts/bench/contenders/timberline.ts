@@ -5,8 +5,8 @@ import { failover } from "../failover.ts";
 import type { LoadRequest } from "../load.ts";
 import { sessions } from "../session.ts";
 import { tailing } from "../tails.ts";
-import { batches, pages, RECORD, singleAppends, singleReads } from "../works.ts";
-import { fillLog, READ_LOG } from "./timberline/fill.ts";
+import { batches, pages, RECORD, readsInTurn, singleAppends, singleReads } from "../works.ts";
+import { BATCH_LOG, fillLog, fillShortLogs, READ_LOG, ROWS_LOG } from "./timberline/fill.ts";
 import { manyLogs } from "./timberline/many-logs.ts";
 import { wake } from "./timberline/wake.ts";
 import { serverOf } from "./worker.ts";
@@ -18,8 +18,10 @@ const append = {
   contentType: "text/plain",
 } as const;
 const readOne = (consistency: string): LoadRequest => {
-  return { method: "GET", path: `${recordsPath(LOG)}?from=-1&consistency=${consistency}` };
+  return { method: "GET", path: `${recordsPath(ROWS_LOG)}?from=-1&consistency=${consistency}` };
 };
+const readEach = (log: string) =>
+  readsInTurn((seq) => `${recordsPath(log)}?from=${seq}&limit=1&consistency=local`, fillShortLogs);
 const readAll = (accept: string) => pages(recordsPath(READ_LOG), accept, fillLog);
 
 /** Three nodes in one process. */
@@ -32,7 +34,9 @@ export const timberline: Contender = {
     "read-json": readAll("application/json"),
     "read-ndjson": readAll("application/x-ndjson"),
     "read-framed": readAll("application/vnd.timberline.records"),
-    ...singleReads(readOne("linearizable"), readOne("local")),
+    ...singleReads(readOne("linearizable"), readOne("local"), fillShortLogs),
+    "get-rows": readEach(ROWS_LOG),
+    "get-batch": readEach(BATCH_LOG),
     ...tailing(makeLog),
     "logs-10000": manyLogs,
     failover: failover(append),
