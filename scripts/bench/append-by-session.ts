@@ -36,6 +36,8 @@ export async function appendBySession(load: SessionLoad): Promise<LoadResult> {
     const { kind, id = 0 } = JSON.parse(String(data)) as { readonly kind: string; readonly id?: number };
     if (kind === "appended") latenciesMs.push(performance.now() - (sentAt[id] ?? 0));
     else if (kind !== "welcome") reject(new Error(String(data)));
+    // A slow start may use up all the time, but a result needs one message.
+    if (sentAt.length === 0) send();
     while (sentAt.length < latenciesMs.length + window && hasMore(sentAt.length)) send();
     if (latenciesMs.length === sentAt.length) resolve();
   });
