@@ -126,7 +126,7 @@ async function seen(
     const unread = await body?.getReader().read();
     answers.push({ status: answer.status, headers: [...answer.headers], text: await answer.text(), unread });
   }
-  return { answers, asks: root.nodes.asks, slept: api.slept };
+  return { answers, asked: root.nodes.asked, slept: api.slept };
 }
 
 test.each<[string, Vars]>([
