@@ -3,6 +3,7 @@ import { ALIASES_LOG } from "../../src/log/limits.ts";
 import { pack } from "../../src/log/packed.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
+import type { SplitStatus, Status } from "../../src/transport/status.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
 import { damage, isBorn } from "../node/splitting.ts";
@@ -283,6 +284,18 @@ describe("if the survivor of the old group knows only the plan, a recovery", () 
 
   test("finds the forks in the new group", async () => {
     nodes.loseMajority();
+    expect((await recover()).status).toBe(200);
+    nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
+    expect(await dataOf(otherLow)).toEqual([high, "own"]);
+  });
+
+  test("finds them although a removed node still reports an older split", async () => {
+    nodes.loseMajority();
+    const status = nodes.status.bind(nodes);
+    const survivor = nodes.fleet.node("main/3").status() as Status & { split: SplitStatus };
+    const { identity, split } = survivor;
+    const removed = { ...survivor, identity: { ...identity, id: 1 }, split: { ...split, at: 0xc000 } };
+    nodes.status = async (to) => (to.cluster === "main" && to.id === 1 ? removed : status(to));
     expect((await recover()).status).toBe(200);
     nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
     expect(await dataOf(otherLow)).toEqual([high, "own"]);

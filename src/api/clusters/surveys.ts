@@ -108,13 +108,16 @@ export async function reachGroup(at: Visit, id: string): Promise<Visit> {
  * others are lost. Then the new group may hold acknowledged records, although no node of the old one names it.
  */
 export async function findBorn(at: Visit, { statuses }: Survey): Promise<void> {
-  const split = statuses.find((one) => one.split && one.split.step !== "clearing")?.split;
-  if (split === undefined) return;
-  const cluster = splitOff(at.cluster, split);
-  const isKnown = (): boolean => groupsKnown(at).some(({ name }) => name === cluster.name);
+  // A removed node may still report a split that has ended long ago. So the first report is not enough.
+  const open = statuses.flatMap(({ split }) => (split && split.step !== "clearing" ? split : []));
   // The lost regions may be silent here too, and a recovery needs the rest of the time.
   const call = { ...at.call, deadline: at.call.deadline - leftMs(at) / 2 };
-  if (!isKnown()) await askUntil({ ...at, call, cluster }, isKnown);
+  const asked = Array.from(new Map(open.map((split) => [split.at, split])).values(), (split) => {
+    const cluster = splitOff(at.cluster, split);
+    const isKnown = (): boolean => groupsKnown(at).some(({ name }) => name === cluster.name);
+    return isKnown() ? null : askUntil({ ...at, call, cluster }, isKnown);
+  });
+  await Promise.all(asked);
 }
 
 /** The groups of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
