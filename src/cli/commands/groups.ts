@@ -14,8 +14,9 @@ import { groupsText, withSplits } from "./status.ts";
 const lossExplanation = `After a forced recovery a split can be in doubt: the new group may have served already. That mostly
 ends by itself once its nodes answer. A split is also in doubt if all new nodes have lost their storage.
 If you cancel such a split, all records that the new group has acknowledged are lost. So if one of its
-nodes has started, recover the new group there instead. Cancel only if no such node is left. See "A split is in doubt" in
-docs/guides/incidents.md.`;
+nodes has started, recover the new group there instead. Cancel only if no such node is left.
+If the doubt stays after you cancel, a member of the old group is down: replace it.
+See "A split is in doubt" in docs/guides/incidents.md.`;
 
 const ls = command({
   about: "List the groups. `timberline groups` alone does the same.",
@@ -76,7 +77,10 @@ const cancel = command({
       await confirmByName(status.name, confirm);
     }
     await cluster.cancelSplit(into, { group, acceptDataLoss });
-    await answer({ group, into }, () => `The split is cancelled, and group ${group} keeps all its logs.`);
+    const text = acceptDataLoss
+      ? `Group ${into} is given up. Group ${group} serves the logs again once all its members know that.`
+      : `The split is cancelled, and group ${group} keeps all its logs.`;
+    await answer({ group, into }, () => text);
   },
 });
 

@@ -229,7 +229,7 @@ export const recover = command({
 });
 
 const splitWarning = (into: string): string =>
-  `The split into group ${into} will be in doubt: the logs that were to move wait until the nodes of that group answer. \`timberline status\` shows it, and what to do.`;
+  `The split into group ${into} will be in doubt: the logs that were to move wait until it is known whether that group serves. \`timberline status\` shows it, and what to do.`;
 
 /** The chosen node, or else the node with the newest log: the highest last term, and then the most entries. */
 function survivorOf({ members }: ClusterStatus, node: number | undefined): ClusterMember {

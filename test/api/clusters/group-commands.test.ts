@@ -70,7 +70,10 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
     stderr: expect.stringMatching(/Group a would be given up.*Nothing was done/s),
   });
   expect(ask).not.toHaveBeenCalled();
-  expect((await program.run("groups", "cancel", "--confirm", "main")).code).toBe(0);
+  expect(await program.run("groups", "cancel", "--confirm", "main")).toMatchObject({
+    code: 0,
+    stdout: "Group a is given up. Group 8 serves the logs again once all its members know that.\n",
+  });
   expect(ask.mock.lastCall?.slice(0, 2)).toMatchObject([
     { cluster: "main~8" },
     { kind: "split", cancel: { at: split.at, acceptsLoss: true } },
