@@ -5,6 +5,7 @@ import { naturalParameter, parsedText } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { bytesRecord } from "../http/records-in/record-input.ts";
 import { recordsOf } from "../http/records-out/page-body.ts";
+import { parseOffset } from "../http/stream-offset.ts";
 import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { JSON_TYPE } from "../log/decide-append.ts";
@@ -16,7 +17,7 @@ import { route } from "../routing/api-route.ts";
 import { purge } from "../routing/page-cache.ts";
 import { ask, carryOut, newest, type Visit } from "../routing/visit.ts";
 import { headersTold } from "./header-docs.ts";
-import { closingHeader, endHeaders, parseOffset } from "./headers.ts";
+import { closingHeader, endHeaders } from "./headers.ts";
 import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
 import { creationRefusal, sourceName, streamParams } from "./request.ts";
 

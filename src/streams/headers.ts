@@ -1,3 +1,4 @@
+import { formatOffset } from "../http/stream-offset.ts";
 import * as z from "../http/zod.ts";
 import type { ProducerTuple } from "../log/types.ts";
 
@@ -17,28 +18,4 @@ export function endHeaders(next: number, closed: boolean): Record<string, string
 export function progressHeaders(producer: ProducerTuple | null, seq: number | null): Record<string, string> {
   if (producer === null) return {};
   return { "Producer-Epoch": String(producer.epoch), "Producer-Seq": String(seq ?? producer.seq) };
-}
-
-/** A place in a stream: a record, and a byte within it. */
-export interface Place {
-  readonly seq: number;
-  readonly byte: number;
-}
-
-/** Digits of each half of a token: enough for any number, so that tokens sort as text. */
-const digits = 16;
-const pattern = /^([0-9]{16})_([0-9]{16})$/;
-
-/**
- * The token of a place (§8). `byte` is 0, unless server-sent events of text stop within a record so as not to split a character.
- */
-export function formatOffset(seq: number, byte = 0): string {
-  return [seq, byte].map((number) => String(number).padStart(digits, "0")).join("_");
-}
-
-/** The place that `formatOffset` formatted; null for any other text. */
-export function parseOffset(token: string): Place | null {
-  const [, seq = "", byte = ""] = pattern.exec(token) ?? [];
-  const place = { seq: Number(seq || Number.NaN), byte: Number(byte || Number.NaN) };
-  return Number.isSafeInteger(place.seq) && Number.isSafeInteger(place.byte) ? place : null;
 }

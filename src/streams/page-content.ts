@@ -1,10 +1,10 @@
 import { closeArray, comma, openArray, quote } from "../http/json-scanner.ts";
 import { eachRecord, recordsOf } from "../http/records-out/page-body.ts";
+import type { Place } from "../http/stream-offset.ts";
 import { ByteWriter, concat } from "../log/bytes.ts";
 import type { BatchReader } from "../log/records.ts";
 import { isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
-import type { Place } from "./headers.ts";
 import type { ContentKind } from "./messages.ts";
 
 /** This decoder keeps a byte-order mark at the beginning of a text. */

@@ -6,6 +6,7 @@ import { accessTokenQuery, naturalParameter, parsedText } from "../http/paramete
 import { paidBody } from "../http/payer.ts";
 import { header } from "../http/records-out/page-header-docs.ts";
 import { readHeaders } from "../http/records-out/read-parameters.ts";
+import { parseOffset } from "../http/stream-offset.ts";
 import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { route } from "../routing/api-route.ts";
@@ -16,7 +17,7 @@ import { describeLog, newest } from "../routing/visit.ts";
 import { openBell } from "../sessions/open-socket.ts";
 import type { Page } from "../transport/protocol.ts";
 import { headersTold } from "./header-docs.ts";
-import { endHeaders, parseOffset } from "./headers.ts";
+import { endHeaders } from "./headers.ts";
 import { CURSOR_MAX, LONG_POLL_MS, longPoll, nextCursor, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";

@@ -1,8 +1,8 @@
+import { formatOffset, type Place } from "../http/stream-offset.ts";
 import * as z from "../http/zod.ts";
 import { ByteWriter } from "../log/bytes.ts";
 import { isEmpty, isEnd } from "../transport/answers.ts";
 import type { Page } from "../transport/protocol.ts";
-import { formatOffset, type Place } from "./headers.ts";
 import type { ContentKind } from "./messages.ts";
 import { decoder, pageBody, TextFlow, type Told } from "./page-content.ts";
 

@@ -11,6 +11,7 @@ import { createUIMessageStream, readUIMessageStream, type UIMessageChunk } from 
 import { sign } from "hono/jwt";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
+import { Timberline } from "../../src/client/index.ts";
 import { bearer, crashLeader } from "../../src/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
@@ -165,4 +166,26 @@ test("the client reads a stream of several pages to its end, but only one page w
   for (const letter of "abc") await handle.append(JSON.stringify(letter.repeat(600_000)));
   expect(await (await stream(place)).json()).toHaveLength(3);
   expect(await (await stream({ ...place, live: false })).json()).toHaveLength(1);
+});
+
+test("the client goes on at a snapshot's `streamOffset`, and is refused if it would miss trimmed records", async () => {
+  const place = { url: urlOf("sum"), headers: await allowing("admin", "append", "read") };
+  const log = new Timberline({ url: cluster.url, token: ADMIN_TOKEN }).log("app/sum");
+  await log.create({ contentType: "application/json" });
+  await log.append([1, 2, 3, 4].map((json) => ({ json })));
+  const start = async () => {
+    const response = await fetch(`${cluster.url}/v1/logs/app%2Fsum/snapshot`, { headers: place.headers });
+    return z.object({ streamOffset: z.string() }).parse(await response.json()).streamOffset;
+  };
+  const read = async (offset: string) => (await stream({ ...place, offset })).json();
+
+  expect(await read(await start())).toEqual([1, 2, 3, 4]);
+  await log.trim(1);
+  await expect(read(await start())).rejects.toMatchObject({ status: 410 });
+  await log.saveSnapshot(2, { json: 3 });
+  const older = await start();
+  expect(await read(older)).toEqual([3, 4]);
+  await log.saveSnapshot(4, { json: 10 }, { trim: true });
+  await expect(read(older)).rejects.toMatchObject({ status: 410 });
+  expect(await read(await start())).toEqual([]);
 });

@@ -1,9 +1,9 @@
 import { setImmediate } from "node:timers/promises";
 import type { Env } from "../../src/http/env.ts";
+import { formatOffset, parseOffset } from "../../src/http/stream-offset.ts";
 import { answerWish, type PageCache } from "../../src/routing/page-cache.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import type { AskOptions, World } from "../../src/routing/world.ts";
-import { formatOffset, parseOffset } from "../../src/streams/headers.ts";
 import { StandInCache } from "../../src/strict/cache.ts";
 import { createWholeApp } from "../../src/timberline.ts";
 import type { AnswerOf } from "../../src/transport/answers.ts";

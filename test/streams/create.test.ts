@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { formatOffset } from "../../src/http/stream-offset.ts";
 import { FORK_DEPTH_MAX } from "../../src/log/limits.ts";
-import { formatOffset } from "../../src/streams/headers.ts";
 import { problem } from "../api/harness.ts";
 import { bytes, endOf, json, plain, Streams } from "./streams.ts";
 

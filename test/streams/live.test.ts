@@ -1,7 +1,7 @@
 import { sign } from "hono/jwt";
 import { describe, expect, test } from "vitest";
 import { CLOCK_TOLERANCE_S } from "../../src/http/auth/signed-token.ts";
-import { formatOffset } from "../../src/streams/headers.ts";
+import { formatOffset } from "../../src/http/stream-offset.ts";
 import { LONG_POLL_MS } from "../../src/streams/live.ts";
 import { problem } from "../api/harness.ts";
 import { bytes, endOf, from, json, plain, Streams } from "./streams.ts";

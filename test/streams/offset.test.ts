@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { formatOffset, parseOffset } from "../../src/streams/headers.ts";
+import { formatOffset, parseOffset } from "../../src/http/stream-offset.ts";
 
 describe("an offset token", () => {
   test("is a record and a byte within it, of 16 digits each", () => {

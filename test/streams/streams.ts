@@ -1,4 +1,4 @@
-import { formatOffset, parseOffset } from "../../src/streams/headers.ts";
+import { formatOffset, parseOffset } from "../../src/http/stream-offset.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { type Answered, Harness, type Vars } from "../api/harness.ts";
 import { expectDocumented } from "./documented.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { type Place, parseOffset } from "../../src/http/stream-offset.ts";
 import type { LogRecord } from "../../src/log/records.ts";
-import { type Place, parseOffset } from "../../src/streams/headers.ts";
 import { TextFlow, tellableLength } from "../../src/streams/page-content.ts";
 import { PageEvents } from "../../src/streams/sse-events.ts";
 import { bytes, pageOf, text } from "./pages.ts";

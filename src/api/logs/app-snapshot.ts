@@ -7,6 +7,7 @@ import { Problem } from "../../http/problem.ts";
 import { bytesRecord } from "../../http/records-in/record-input.ts";
 import { snapshotJson } from "../../http/records-out/page-body.ts";
 import { snapshotOutput } from "../../http/records-out/schemas.ts";
+import { formatOffset } from "../../http/stream-offset.ts";
 import * as z from "../../http/zod.ts";
 import { APP_SNAPSHOT_KEY } from "../../log/documents.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
@@ -86,9 +87,19 @@ async function stateIn(request: Request): Promise<LogRecord> {
 }
 
 const foundOutput = z
-  .object({ snapshot: z.union([snapshotOutput, z.null()]).describe("Null: the log has none.") })
+  .object({
+    snapshot: z.union([snapshotOutput, z.null()]).describe("Null: the log has none."),
+    streamOffset: z
+      .string()
+      .describe(
+        "The `offset` from which a reader of Durable Streams gets the records that are not in the snapshot.",
+      ),
+  })
   .openapi("SnapshotFound", {
-    example: { snapshot: { before: 1, timestamp: 1767225600000, json: { count: 1 } } },
+    example: {
+      snapshot: { before: 1, timestamp: 1767225600000, json: { count: 1 } },
+      streamOffset: formatOffset(1),
+    },
   });
 
 /** `GET …/logs/{log}/snapshot`. */
@@ -105,9 +116,11 @@ export const getSnapshot = route({
     const at = await visit();
     const noRecords = { until: 0, recordsMax: 0, bytesMax: 0, waitMs: 0 };
     const answer = await ask(at, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
-    const { snapshot = null, state } = found(answer, name);
+    const { snapshot = null, state, from } = found(answer, name);
     await renew(at, name, state, false);
-    const body = new TextEncoder().encode(`{"snapshot":${snapshot && snapshotJson(snapshot, false)}}`);
+    // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed records silently.
+    const text = `{"streamOffset":"${formatOffset(from)}","snapshot":${snapshot && snapshotJson(snapshot, false)}}`;
+    const body = new TextEncoder().encode(text);
     const headers = { "Content-Type": mediaTypes.json, "Cache-Control": "no-store" };
     return new Response(paidBody(c.req.raw, body as Uint8Array<ArrayBuffer>), { headers });
   },

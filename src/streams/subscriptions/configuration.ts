@@ -1,8 +1,8 @@
 import { encodeBase64Url } from "hono/utils/encode";
 import { logName } from "../../http/parameters.ts";
+import { formatOffset } from "../../http/stream-offset.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
-import { formatOffset } from "../headers.ts";
 import type { SubscriptionConfiguration } from "./state.ts";
 
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };

@@ -1,5 +1,5 @@
+import { formatOffset } from "../../http/stream-offset.ts";
 import type * as z from "../../http/zod.ts";
-import { formatOffset } from "../headers.ts";
 import { type EndsByPath, isPending } from "./links.ts";
 import type { StreamInfo, subscriptionOutput, subscriptionsOutput } from "./output.ts";
 import type { Link, Subscription } from "./state.ts";

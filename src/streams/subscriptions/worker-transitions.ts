@@ -1,4 +1,4 @@
-import { parseOffset } from "../headers.ts";
+import { parseOffset } from "../../http/stream-offset.ts";
 import { allAcked, type EndsByPath, isOfEarlierLife, type Look, relinked, told } from "./links.ts";
 import { fenced, Refusal } from "./refusal.ts";
 import type { Ack, Link, Subscription, SubscriptionConfiguration, WakeRef } from "./state.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { formatOffset } from "../../../src/streams/headers.ts";
+import { formatOffset } from "../../../src/http/stream-offset.ts";
 import {
   LINKS_MAX,
   SUBSCRIPTIONS_MAX,

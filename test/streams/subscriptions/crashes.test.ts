@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { Problem } from "../../../src/http/problem.ts";
+import { formatOffset } from "../../../src/http/stream-offset.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { formatOffset } from "../../../src/streams/headers.ts";
 import { done, Receiver } from "./receiver.ts";
 import { Stage } from "./stage.ts";
 

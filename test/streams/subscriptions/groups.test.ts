@@ -1,9 +1,9 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Env } from "../../../src/http/env.ts";
+import { formatOffset } from "../../../src/http/stream-offset.ts";
 import { SUBSCRIPTIONS_LOG } from "../../../src/log/limits.ts";
 import { SLOTS, slotOf } from "../../../src/log/slot.ts";
 import { createApi } from "../../../src/routing/visit.ts";
-import { formatOffset } from "../../../src/streams/headers.ts";
 import { type Backing, backingOf } from "../../../src/streams/subscriptions/store.ts";
 import type { FakeNodes } from "../../api/fake-nodes.ts";
 import { Harness } from "../../api/harness.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { formatOffset } from "../../../src/streams/headers.ts";
+import { formatOffset } from "../../../src/http/stream-offset.ts";
 import type { OperationReply } from "../../../src/streams/subscriptions/operation.ts";
 import { delivererPaths } from "../../../src/transport/deliverer.ts";
 import { Stage } from "./stage.ts";

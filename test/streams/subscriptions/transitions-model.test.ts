@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { formatOffset } from "../../../src/streams/headers.ts";
+import { formatOffset } from "../../../src/http/stream-offset.ts";
 import { isPending } from "../../../src/streams/subscriptions/links.ts";
 import type { Subscription, WakeRef } from "../../../src/streams/subscriptions/state.ts";
 import {

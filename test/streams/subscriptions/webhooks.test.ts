@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { formatOffset } from "../../../src/http/stream-offset.ts";
 import { createCommand, plainSettings } from "../../../src/log/state.ts";
-import { formatOffset } from "../../../src/streams/headers.ts";
 import { type CallerKeys, KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../../src/streams/subscriptions/keyring.ts";
 import type { OperationReply } from "../../../src/streams/subscriptions/operation.ts";
 import { delivererPaths } from "../../../src/transport/deliverer.ts";

@@ -1,0 +1,24 @@
+/** A place in a stream: a record, and a byte within it. */
+export interface Place {
+  readonly seq: number;
+  readonly byte: number;
+}
+
+/** Digits of each half of a token: enough for any number, so that tokens sort as text. */
+const digits = 16;
+const pattern = /^([0-9]{16})_([0-9]{16})$/;
+
+/**
+ * The offset of a place, as Durable Streams has it (§8). `byte` is 0, unless server-sent events of text stop within a record so
+ * as not to split a character.
+ */
+export function formatOffset(seq: number, byte = 0): string {
+  return [seq, byte].map((number) => String(number).padStart(digits, "0")).join("_");
+}
+
+/** The place that `formatOffset` formatted; null for any other text. */
+export function parseOffset(token: string): Place | null {
+  const [, seq = "", byte = ""] = pattern.exec(token) ?? [];
+  const place = { seq: Number(seq || Number.NaN), byte: Number(byte || Number.NaN) };
+  return Number.isSafeInteger(place.seq) && Number.isSafeInteger(place.byte) ? place : null;
+}
