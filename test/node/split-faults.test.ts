@@ -74,6 +74,19 @@ test("an operator can take the upper half back once all new nodes have lost thei
   expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { kind: "appended", start: 3 } });
 });
 
+test("the survivor of a forced recovery splits only once it has new members, because a new group is found by its first nodes", () => {
+  vi.spyOn(console, "error").mockReturnValue();
+  const fleet = filled();
+  fleet.passes = (...ends) => ends.every((node) => node !== "main/1" && node !== "main/2");
+  fleet.ask("main/3", described(low));
+  fleet.pass(3_000);
+  fleet.ask("main/3", { kind: "recover", lost: [1, 2] });
+  expect(fleet.ask("main/3", { kind: "split" })).toMatchObject({ reason: "change-under-way" });
+  grow(fleet, "main/3", [4, 5]);
+  expect(fleet.ask("main/3", { kind: "split" })).toMatchObject({ kind: "split" });
+  vi.restoreAllMocks();
+});
+
 describe("a node with a damaged row of a step", () => {
   beforeEach(() => void vi.spyOn(console, "error").mockImplementation(() => {}));
   afterEach(() => void vi.restoreAllMocks());

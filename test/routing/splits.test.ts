@@ -6,7 +6,7 @@ import { createCommand } from "../../src/log/state.ts";
 import type { SplitStatus, Status } from "../../src/transport/status.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
-import { damage, isBorn } from "../node/splitting.ts";
+import { damage, grow, isBorn } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
 
 const [low = "", otherLow = ""] = namesIn(0);
@@ -205,6 +205,7 @@ describe("a cancellation that a forced recovery has lost, and that the lost node
     nodes.down.clear();
     nodes.loseMajority();
     expect((await recover()).status).toBe(200);
+    grow(nodes.fleet, "main/3", [4, 5]);
   });
 
   test("does not stop the next group of that name", async () => {

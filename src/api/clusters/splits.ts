@@ -77,7 +77,8 @@ const refusals: Readonly<Record<SplitRefusal, string>> = {
   "split-under-way":
     "The group's last split is not complete yet, in this group or in the one that it came from.",
   "too-many-groups": `The group is as small as a group can be: a cluster has at most ${groupsMax} equal ones.`,
-  "change-under-way": "The members of the group are changing.",
+  "change-under-way":
+    "The members of the group are changing, or it needs new members after a forced recovery.",
   "members-silent":
     "A member of the group does not answer, and a split needs all. Replace that member first.",
   "no-such-split": "The group has no such split that can still be cancelled.",

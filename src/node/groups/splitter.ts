@@ -121,6 +121,8 @@ export class Splitter {
     const slots = splits.slotsAt(lastIndex);
     if (!maySplit(slots, groupsMax)) return "too-many-groups";
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
+    // A lone survivor would found a group of one node. Workers could only ever find that group through this node.
+    if (configuration.forced !== null) return "change-under-way";
     if ([...role.peers.values()].some(({ isAbsent }) => isAbsent)) return "members-silent";
     // The nodes of a cancelled split have given up for good, so the next attempt takes the next slot, and with it another name.
     let at = middleOf(slots);
