@@ -9,6 +9,7 @@ export interface SplitMutant extends Mutant {
 const founding = "src/node/groups/founding.ts";
 const splits = "src/node/groups/splits.ts";
 const splitter = "src/node/groups/splitter.ts";
+const allGivenUp = 'this.#count("given-up") === contacts.length';
 
 export const splitMutants: readonly SplitMutant[] = [
   {
@@ -171,5 +172,40 @@ export const splitMutants: readonly SplitMutant[] = [
     original: "peer.matchIndex < steps.released",
     fault: "false",
     seed: 521,
+  },
+  {
+    name: "split in doubt: half of the new nodes are enough to cancel it",
+    file: splitter,
+    original: allGivenUp,
+    fault: 'this.#count("given-up") >= contacts.length / 2',
+    seed: 470,
+  },
+  {
+    name: "split in doubt: it is cancelled if most new nodes have no rows",
+    file: splitter,
+    original: allGivenUp,
+    fault: `${allGivenUp} || (split.steps.split === NEVER && this.#count("absent") > contacts.length / 2)`,
+    seed: 314,
+  },
+  {
+    name: "split in doubt: it is cancelled if none of the first new nodes runs",
+    file: splitter,
+    original: allGivenUp,
+    fault: 'this.#count("given-up") + this.#count("absent") === contacts.length',
+    seed: 1685,
+  },
+  {
+    name: "split in doubt: it is cancelled before all members hold the operator's word",
+    file: splitter,
+    original: "allHold(split.steps.abandoned)",
+    fault: "true",
+    seed: 1040,
+  },
+  {
+    name: "split: a lost cancellation counts for the next plan of its slot",
+    file: "src/log/splits.ts",
+    original: "(cut.recoveryTerm ?? 0) >= recoveryTerm",
+    fault: "true",
+    seed: 456,
   },
 ];

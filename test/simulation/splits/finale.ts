@@ -35,7 +35,7 @@ export class Finale {
     network.barriers.clear();
     for (const machine of network.machines) machine.heal();
     world.say(() => "the faults are over");
-    this.#operator.endDoubts();
+    this.#operator.mend();
     await this.#until("all groups serve", () => this.#unserved());
     await this.#until("all logs are read", () => this.#unread());
     await this.#until("all splits end", async () => {
@@ -90,7 +90,7 @@ export class Finale {
   #unrest(): string | null {
     const { world, network } = this.#ground;
     const puller = network.machines.find(
-      (one) => one.status && !one.isStarted && !one.isLost && !isEmptied(one),
+      (one) => one.status && !one.isStarted && !one.isLost && !isEmptied(one) && !this.#isStranded(one),
     );
     if (puller !== undefined) return `${puller.name} still pulls`;
     for (const ledger of network.oracle.ledgers)
@@ -104,6 +104,12 @@ export class Finale {
           return `${name} keeps records of other groups`;
       }
     return null;
+  }
+
+  /** Whether all members of the old group that a new node knew are lost, so that nobody can tell it of a cancellation. */
+  #isStranded({ status }: Machine): boolean {
+    const origin = status?.identity.origin;
+    return origin?.members.every(({ id }) => this.#ground.network.machine(origin.group, id).isLost) === true;
   }
 
   #members({ group, configuration }: Ledger): readonly Machine[] {

@@ -5,7 +5,7 @@ import { hasSlot, type Slots, slotOfLife } from "../../../src/log/slot.ts";
 import { type Step, stepKey } from "../../../src/log/splits.ts";
 import type { LogEntry, LogState } from "../../../src/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/raft/configuration.ts";
-import type { Entry } from "../../../src/raft/types.ts";
+import { type Entry, type Index, toIndex } from "../../../src/raft/types.ts";
 import { toLogEntry } from "../../../src/storage/row.ts";
 import { decodeBatch } from "../clients/payload.ts";
 
@@ -58,8 +58,17 @@ export class Ledger {
     return this.#first.from;
   }
 
+  /** The regions of the group's first nodes. */
+  get regions(): readonly string[] {
+    return Object.values(this.#firstConfiguration.regions);
+  }
+
   get configuration(): Configuration {
     return this.#configurations.at(-1)?.configuration ?? this.#firstConfiguration;
+  }
+
+  get configurationIndex(): Index {
+    return toIndex(this.#configurations.at(-1)?.index ?? 0);
   }
 
   /** The names that ever had a log, without those of system logs. */

@@ -145,6 +145,12 @@ export class Machine implements Host {
     this.status = null;
   }
 
+  /** Runs again at once, even if it was lost or down. */
+  revive(): void {
+    this.isLost = false;
+    this.#downUntil = 0;
+  }
+
   /** The platform begins another life of the object, and the old one goes on for `overlapMs`. Only if all writes are on disk. */
   supersede(overlapMs: number): void {
     if (this.#node === null || this.disk.unit > this.disk.durableUnit) return;

@@ -1,4 +1,5 @@
 import { groupNameAt } from "../../../src/log/slot.ts";
+import { Disaster } from "./disaster.ts";
 import type { Machine } from "./machine.ts";
 import type { Barrier, Network } from "./network.ts";
 import type { Operator } from "./operator.ts";
@@ -12,11 +13,13 @@ export class Nemesis {
   readonly #world: SplitWorld;
   readonly #network: Network;
   readonly #operator: Operator;
+  readonly disaster: Disaster;
 
   constructor(world: SplitWorld, network: Network, operator: Operator) {
     this.#world = world;
     this.#network = network;
     this.#operator = operator;
+    this.disaster = new Disaster(world, network, operator);
   }
 
   start(): void {
@@ -54,9 +57,9 @@ export class Nemesis {
       world.repeat((plan.decay === "wipe" ? 25 : 2) * world.timeoutMs, () => this.#decay(any()));
     }
     this.#network.onStep = (leader) => {
-      if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
+      if (!this.disaster.strike(leader) && !world.healed && random.chance(plan.ambush)) this.#ambush(leader);
     };
-    this.#network.onDoubt = (leader, at) => this.#giveUp(leader, at);
+    this.#network.onDoubt = (leader, at) => this.disaster.isUnderWay || this.#giveUp(leader, at);
   }
 
   /** The operator gives up a new group that is only cut off. */

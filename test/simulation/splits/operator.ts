@@ -1,5 +1,11 @@
 import { groupNameAt } from "../../../src/log/slot.ts";
-import { bootstrapIdentity, isJoint, membersOf, votersOf } from "../../../src/raft/configuration.ts";
+import {
+  bootstrapIdentity,
+  isJoint,
+  isMember,
+  membersOf,
+  votersOf,
+} from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { inIdentity } from "../../../src/routing/cluster.ts";
 import type { Answer, Request } from "../../../src/transport/protocol.ts";
@@ -35,15 +41,17 @@ export class Operator {
         const leaders = this.#leaders;
         if (leaders.length > 0) act(random.pick(leaders));
       });
-    atLeader(plan.splitEveryMs, (leader) => {
-      if (this.#network.oracle.ledgers.length < groupsMax) this.#ask(leader, { kind: "split" });
-    });
+    atLeader(plan.splitEveryMs, (leader) => this.split(leader));
     atLeader(plan.transferEveryMs, (leader) =>
       this.#ask(leader, { kind: "transfer", to: this.#voter(leader) }),
     );
     atLeader(plan.changeEveryMs, (leader) => this.replace(leader, this.#voter(leader)));
     atLeader(40 * world.timeoutMs, (leader) => this.loseMajority(leader.group));
     if (plan.decay === "wipe") this.#tend();
+  }
+
+  split(leader: Machine): void {
+    if (this.#network.oracle.ledgers.length < groupsMax) this.#ask(leader, { kind: "split" });
   }
 
   /** Without a lost majority or storage, no split is in doubt. Then it must do no harm to accept a loss. */
@@ -61,8 +69,14 @@ export class Operator {
     this.cancel(leader, at, true);
   }
 
-  /** Does what the runbook says about a doubt that stays, once the faults are over. `known`: the groups in doubt at the last look. */
-  endDoubts(known: readonly string[] = []): void {
+  /** Repairs what the faults have left, once they are over. */
+  mend(): void {
+    if (this.#world.plan.hasDisasters) this.#tend();
+    this.#endDoubts();
+  }
+
+  /** Does what the runbook says about a doubt that stays. `known`: the groups in doubt at the last look. */
+  #endDoubts(known: readonly string[] = []): void {
     const inDoubt = this.#leaders.flatMap((leader) => {
       const { step, at = 0 } = leader.status?.split ?? {};
       return step === "in-doubt" ? { leader, at, group: groupNameAt("main", at) } : [];
@@ -79,7 +93,11 @@ export class Operator {
       else this.giveUp(leader, at);
     }
     const groups = inDoubt.map(({ group }) => group);
-    this.#world.scheduler.after(20 * this.#world.timeoutMs, () => this.endDoubts(groups));
+    this.#world.scheduler.after(20 * this.#world.timeoutMs, () => this.#endDoubts(groups));
+  }
+
+  leadersOf(group: string): readonly Machine[] {
+    return this.#leaders.filter((one) => one.group === group);
   }
 
   get #leaders(): readonly Machine[] {
@@ -95,6 +113,38 @@ export class Operator {
     if (isWeak || !voters.includes(id) || !this.#world.strikes(1, `storage lost, ${status?.phase}`)) return;
     this.#wiped.add(group);
     machine.wipe();
+  }
+
+  /** Lets a node of a new group lose its storage, unless it is the last one at which the group could be recovered. */
+  wipeUnlessLast(machine: Machine): void {
+    const ledger = this.#ledgerOf(machine.group);
+    // A node that needs a snapshot may get only a part of it.
+    const isWhole = ({ storage }: Machine): boolean => {
+      const { lastIndex = 0, snapshot } = storage.load() ?? {};
+      return lastIndex >= Math.max(snapshot?.readableIndex ?? 0, machine.status?.snapshotIndex ?? 0);
+    };
+    const others = ledger === undefined ? [] : this.#survivors(ledger).filter((one) => one !== machine);
+    const isLast = machine.isStarted && !others.some(isWhole);
+    if (isLast || this.isRecovering || !this.#world.strikes(1, "disaster, storage lost")) return;
+    this.#wiped.add(machine.group);
+    machine.wipe();
+  }
+
+  /** Sets a former first node up again to name the members, as `leaveSigns` does, if a new Worker could not find them otherwise. */
+  #leaveSign({ group, regions, configuration, configurationIndex }: Ledger): void {
+    const { groups } = this.#world.plan;
+    const first = regions.map((_, place) => this.#network.machine(group, place + 1));
+    const sign = first.find(({ id }) => !isMember(configuration, id));
+    if (sign === undefined || first.some((one) => one.isStarted && !one.isLost)) return;
+    this.#world.marks.count("reached: a sign was left");
+    sign.wipe();
+    sign.revive();
+    sign.hire({
+      ...bootstrapIdentity(group, sign.id, regions),
+      ...inIdentity(groups),
+      configuration,
+      configurationIndex,
+    });
   }
 
   /** Lets all nodes of a new group lose their storage, mostly after it has served. The release must still wait for the node `late`. */
@@ -124,18 +174,21 @@ export class Operator {
 
   /** Does what the runbook says about nodes that have lost their storage, also when the faults are over. */
   #tend(): void {
-    const { oracle } = this.#network;
-    const leaders = this.#leaders;
-    for (const ledger of oracle.ledgers.filter(({ group }) => this.#wiped.has(group))) {
+    const { hasDisasters } = this.#world.plan;
+    for (const ledger of this.#network.oracle.ledgers) {
       const { group, from, parent, configuration } = ledger;
+      if (hasDisasters) this.#leaveSign(ledger);
+      else if (!this.#wiped.has(group)) continue;
       const dead = configuration.voters.filter((id) => this.#network.machine(group, id).isDead);
       const [first] = dead;
       if (first === undefined) continue;
       const [survivor] = this.#survivors(ledger);
+      // If the lost node led a sleeping group, the others elect nobody until a request wakes them.
+      if (hasDisasters && survivor !== undefined) this.#ask(survivor, { kind: "read-index" });
       if (dead.length < configuration.voters.length / 2)
-        for (const leader of leaders.filter((one) => one.group === group)) this.replace(leader, first);
-      else if (parent?.step(from, "released") === null)
-        for (const leader of leaders.filter((one) => one.group === parent.group)) this.giveUp(leader, from);
+        for (const leader of this.leadersOf(group)) this.replace(leader, first);
+      else if (parent?.step(from, "released") === null && !(hasDisasters && survivor))
+        for (const leader of this.leadersOf(parent.group)) this.giveUp(leader, from);
       else if (survivor !== undefined && !this.isRecovering) this.#recover(ledger, survivor);
     }
     this.#world.scheduler.after(8 * this.#world.timeoutMs, () => this.#tend());
@@ -167,9 +220,19 @@ export class Operator {
     this.#ask(leader, { kind: "members", change: { add, remove, expectedIndex: configurationIndex } });
   }
 
-  /** At most once in a run, a group loses its majority. */
+  /** Outside of disasters, a group loses its majority at most once in a run. */
   get mayLoseMajority(): boolean {
-    return this.#world.plan.losesMajority && !this.#world.healed && !this.#hasRecovered;
+    const { plan, healed } = this.#world;
+    return plan.losesMajority && !healed && !this.#hasRecovered && !(plan.hasDisasters && this.isRecovering);
+  }
+
+  /** Lets one voter of a group go on alone, even if it is the only one that has started: `wish`, if that node can. */
+  recover(group: string, wish?: Machine): void {
+    const ledger = this.#ledgerOf(group);
+    if (ledger === undefined || this.isRecovering || ledger.configuration.voters.length < 2) return;
+    const able = this.#survivors(ledger);
+    if (able.length > 0)
+      this.#recover(ledger, able.find((one) => one === wish) ?? this.#world.random.pick(able));
   }
 
   /** Gives up all nodes of a group but one: `wish`, if that node can go on alone. */
@@ -187,19 +250,22 @@ export class Operator {
       this.#wipeAll(groupNameAt("main", split.at));
   }
 
-  /** The voters that can go on alone. Only first nodes count, because a new Worker knows no others. */
-  #survivors({ group, configuration }: Ledger): readonly Machine[] {
+  /** The voters that can go on alone. Only first nodes count, because a new Worker knows no others. Disasters leave signs. */
+  #survivors({ group, configuration, regions }: Ledger): readonly Machine[] {
+    const { hasDisasters } = this.#world.plan;
     return configuration.voters
       .map((id) => this.#network.machine(group, id))
       .filter(({ disk }) => !disk.wasDamaged)
-      .filter(({ isStarted, id, status }) => isStarted && id <= (status?.identity.regions.length ?? 0));
+      .filter(({ isStarted, id }) => isStarted && (hasDisasters || id <= regions.length));
   }
 
   #recover(ledger: Ledger, survivor: Machine): void {
     const world = this.#world;
     const { recoveryTerm } = ledger.configuration;
     for (const id of membersOf(ledger.configuration)) this.#network.machine(ledger.group, id);
-    const others = this.#network.machines.filter((one) => one.group === ledger.group && one !== survivor);
+    const others = this.#network.machines.filter(
+      (one) => one.group === ledger.group && one !== survivor && !one.isLost,
+    );
     for (const other of others) other.isLost = true;
     world.say(() => `all of ${ledger.group} but ${survivor.name} are lost`);
     this.isRecovering = true;
@@ -207,7 +273,10 @@ export class Operator {
     const again = (): void => {
       const configuration = survivor.status?.configuration ?? ledger.configuration;
       this.isRecovering &&= ledger.configuration.recoveryTerm === recoveryTerm;
-      if (!this.isRecovering) return;
+      if (!this.isRecovering) {
+        if (world.plan.hasDisasters) this.#leaveSign(ledger);
+        return;
+      }
       world.scheduler.after(world.timeoutMs, again);
       const lost = membersOf(configuration).filter((id) => id !== survivor.id);
       this.#ask(survivor, { kind: "recover", lost }, (answer) => {

@@ -1,6 +1,6 @@
 import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/log/packed.ts";
-import { firstSlotsOf, groupNameAt, groupsMax, hasSlot, slotOf } from "../../../src/log/slot.ts";
+import { firstSlotsOf, groupNameAt, groupsMax, hasSlot, SLOTS, slotOf } from "../../../src/log/slot.ts";
 import { stepKey } from "../../../src/log/splits.ts";
 import type { LogEntry } from "../../../src/log/types.ts";
 import type { Node } from "../../../src/node/node.ts";
@@ -62,7 +62,7 @@ export class Oracle {
     for (let hops = 0; hops <= groupsMax; hops += 1) {
       const ledger = this.#owner(slot);
       // A forced recovery may have lost the step by which the next group has its slots.
-      const until = this.ledgers.find(({ from }) => from > ledger.from)?.from ?? ledger.slots().until;
+      const until = this.ledgers.find(({ from }) => from > ledger.from)?.from ?? SLOTS;
       const next = ledger.pointer(name, ledger.last, { from: ledger.from, until });
       if (next === null) return ledger;
       slot = next;
@@ -91,11 +91,10 @@ export class Oracle {
   }
 
   /** An answer leaves a machine. From now on its node must keep what it says of its birth. */
-  left({ name, status }: Machine, request: Request, answer: Answer): void {
+  left({ name }: Machine, request: Request, answer: Answer): void {
     if (request.kind !== "found" || answer.kind !== "found") return;
-    const isOwnPlan = request.identity.origin?.recoveryTerm === status?.identity.origin?.recoveryTerm;
     if (answer.state === "born") this.#born.add(name);
-    if (answer.state === "given-up" && isOwnPlan) this.#givenUp.add(name);
+    if (answer.state === "given-up") this.#givenUp.add(inPlan(name, request.identity));
   }
 
   stepped(machine: Machine, node: Node, before: Status | null): void {
@@ -140,7 +139,8 @@ export class Oracle {
 
   #birth(machine: Machine, { replica }: Node, ledger: Ledger): void {
     const { name, status } = machine;
-    require(!this.#givenUp.has(name), "birth", () => `${name} is born, although it had given up`);
+    require(!this.#givenUp.has(inPlan(name, status?.identity)), "birth", () =>
+      `${name} is born, although it had given up`);
     this.#world.marks.count("reached: a node was born");
     const index = replica?.readableIndex ?? null;
     // Messages that waited for the birth may have brought a part of a snapshot.
@@ -163,6 +163,7 @@ export class Oracle {
       const own = survivor.disk.storage.appended.get(at);
       return at > ledger.bornAt && own !== undefined && own.checksum !== ledger.entries.get(at)?.checksum;
     };
+    const isSecond = ledger.configuration.recoveryTerm > 0;
     let shared = Math.min(ledger.last, index - 1);
     while (differs(shared)) shared -= 1;
     // A new group keeps the lives that began before its step `split`, whatever the old group loses or revives.
@@ -176,6 +177,7 @@ export class Oracle {
       this.#world.marks.count("reached: a recovery lost the step split");
     ledger.rewind(shared);
     this.#world.marks.count("reached: a majority was given up");
+    if (isSecond) this.#world.marks.count("reached: a group was recovered again");
     while (ledger.last < index) {
       const entry = entryAt(survivor, ledger.last + 1);
       this.#harm(ledger, entry);
@@ -287,6 +289,8 @@ export class Oracle {
       for (const name of ledger.names) this.#checkName(name);
     }
     if (heir === undefined) return;
+    require(!heir.isCancelled || step !== "released", "rows stay", () =>
+      `${group} is released after it was cancelled`);
     if (step === "cancelled") {
       require(heir.step(at, "cleared") === null, "rows stay", () =>
         `${group} is cancelled after it has cleared`);
@@ -306,6 +310,9 @@ export class Oracle {
     }
   }
 }
+
+/** A node that has lost its storage may get a second plan of its name, after a forced recovery. */
+const inPlan = (node: string, identity?: Identity): string => `${node} ${identity?.origin?.recoveryTerm}`;
 
 function entryAt({ disk, name }: Machine, index: number): Entry {
   const entry = disk.storage.appended.get(index);

@@ -16,14 +16,24 @@ export interface SplitPlan extends Plan {
   readonly ambush: number;
   /** Whether one group may lose its majority for good. */
   readonly losesMajority: boolean;
+  /** Whether splits meet several forced recoveries, with losses of storage beside them (`disaster.ts`). */
+  readonly hasDisasters: boolean;
   /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two lives. */
   readonly decay: "wipe" | "damage" | null;
   /** The most bytes that pad a record. */
   readonly paddingMax: number;
 }
 
-/** Takes the faults from the plan for one group, but makes them milder: a split needs calm moments to get anywhere. */
+/** A quarter of the plans that lose a majority have disasters. That is drawn from a stream of its own, so it changes no other plan. */
 export function drawSplitPlan(seed: number): SplitPlan {
+  const plan = drawMildPlan(seed);
+  if (!plan.losesMajority || !new Random(seed ^ 0xd169).chance(0.25)) return plan;
+  const regions = ["weur", "enam", "apac"];
+  return { ...plan, hasDisasters: true, nodes: regions.length, regions, decay: null };
+}
+
+/** Takes the faults from the plan for one group, but makes them milder: a split needs calm moments to get anywhere. */
+function drawMildPlan(seed: number): SplitPlan {
   const plan = drawPlan(seed);
   const random = new Random(seed ^ 0x5157);
   const { electionTimeoutMs: timeoutMs } = plan.options;
@@ -53,6 +63,7 @@ export function drawSplitPlan(seed: number): SplitPlan {
     changeEveryMs: random.chance(0.4) ? every(15) : 0,
     ambush: random.pick([0.2, 0.5, 0.8]),
     losesMajority: random.chance(0.4),
+    hasDisasters: false,
     decay: seed % 4 === 3 ? random.pick(["wipe", "wipe", "damage"] as const) : null,
     paddingMax: cause === "storage" ? 700 : 24,
   };

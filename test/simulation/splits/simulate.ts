@@ -51,8 +51,9 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
   startClients(ground);
   startLulls(world);
   operator.start();
-  new Nemesis(world, network, operator).start();
-  await world.runUntil(() => world.scheduler.events >= events);
+  const nemesis = new Nemesis(world, network, operator);
+  nemesis.start();
+  await world.runUntil(() => world.scheduler.events >= events && !nemesis.disaster.isUnderWay);
   let isOver = false;
   const finale = new Finale(ground, operator).run().then(() => {
     isOver = true;
