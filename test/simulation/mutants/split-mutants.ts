@@ -122,7 +122,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: founding,
     original: "this.#host.storage.write({ ...snapshotTo(this.upTo, []), hardState })",
     fault: "this.#host.storage.write(snapshotTo(this.upTo, []))",
-    seed: 8,
+    seed: 42,
   },
   {
     name: "split: answers lack the cuts",
@@ -150,7 +150,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: splitter,
     original: "contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2",
     fault: 'this.#count("born") > 0',
-    seed: 461,
+    seed: 601,
   },
   {
     name: "split: a node with a damaged step serves all slots",
