@@ -180,6 +180,16 @@ describe("a split", () => {
     expect(fleet.ask("main~8001/1", described(high))).toMatchObject({ result: { tail: 4 } });
   });
 
+  test("that is cancelled leaves a new node nothing to do, once it has heard of that", () => {
+    const fleet = filled();
+    fleet.passes = (_, to) => to !== "main~8/3";
+    fleet.ask("main/1", { kind: "split" });
+    const stored = () => fleet.host("main~8/1").storage.load();
+    fleet.until(() => (stored()?.lastIndex ?? 0) > 0);
+    fleet.until(() => stored()?.hardState.isRemoved === true);
+    expect(stored()).toMatchObject({ lastIndex: 0, snapshot: { index: 0 } });
+  });
+
   test("goes on while one new node copies slowly, and the others have nothing left to copy", () => {
     const fleet = filled();
     const host = fleet.host("main~8/3");

@@ -99,7 +99,7 @@ export class Founding {
 
   /** The alarm rang. */
   alarm(): void {
-    if (this.state === "given-up") this.#removeRows();
+    if (this.state === "given-up" && this.upTo > 0) this.#removeRows(null);
     else this.#pull();
   }
 
@@ -139,10 +139,13 @@ export class Founding {
     this.#strangers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#strangers + 1 : 0;
     // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.
-    if (this.upTo === 0 && this.#strangers >= this.#sources.length) this.#giveUp();
+    const isOrphan = this.upTo === 0 && this.#strangers >= this.#sources.length;
     // After a forced recovery, the old group's log may no longer continue the rows that are here.
     const age = (page?.recoveryTerm ?? Number.NEGATIVE_INFINITY) - this.#origin.recoveryTerm;
-    if (age > 0 || (age === 0 && page?.isOver)) this.#giveUp();
+    if (isOrphan || age > 0 || (age === 0 && page?.isOver)) {
+      this.#giveUp();
+      return false;
+    }
     if (page === null || age !== 0 || page.upTo <= this.upTo || !page.entries.every(isIntact)) {
       this.#misses += 1;
       return false;
@@ -180,16 +183,18 @@ export class Founding {
     if (this.state !== "pulling") return;
     const hardState = { currentTerm: Math.min(1, this.upTo), votedFor: null, isRemoved: true } as const;
     this.state = stateOf(hardState);
-    this.#host.storage.write({ ...snapshotTo(this.upTo, []), hardState });
+    this.#removeRows(hardState);
     this.#endWaits();
-    this.#removeRows();
   }
 
-  /** Removes the newest rows, and sets the alarm for the others. */
-  #removeRows(): void {
-    if (this.upTo === 0) return;
+  /** Removes the newest rows, in one write with `hardState`. Sets the alarm for the other rows. */
+  #removeRows(hardState: HardState | null): void {
     this.upTo = toIndex(Math.max(0, this.upTo - removedMax));
-    this.#host.storage.write({ ...snapshotTo(this.upTo, []), truncateFrom: toIndex(this.upTo + 1) });
+    this.#host.storage.write({
+      ...snapshotTo(this.upTo, []),
+      hardState,
+      truncateFrom: toIndex(this.upTo + 1),
+    });
     if (this.upTo > 0) this.#host.wakeAt(this.#host.now());
   }
 

@@ -120,8 +120,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a node forgets that it has given up",
     file: founding,
-    original: "this.#host.storage.write({ ...snapshotTo(this.upTo, []), hardState })",
-    fault: "this.#host.storage.write(snapshotTo(this.upTo, []))",
+    original: "this.#removeRows(hardState)",
+    fault: "this.#removeRows(null)",
     seed: 42,
   },
   {
