@@ -82,7 +82,7 @@ export const logProblems = {
     status: 409,
     title: "The name belongs to another group",
     description:
-      "Only in a cluster with several groups. A fork lives in the group of its source, and a name stays in the group of its first log, even after a deletion. A fork that was refused can also have used the name, or a log that a forced recovery has lost. Choose a name that was never used, or the name of the source with `~` and an ending. Nothing was written.",
+      "Only in a cluster with several groups, or during its first split. A fork lives in the group of its source, and a name stays in the group of its first log, even after a deletion. A fork that was refused can also have used the name, or a log that a forced recovery has lost. Choose a name that was never used, or the name of the source with `~` and an ending. Nothing was written.",
   },
   moved: {
     status: 421,

@@ -6,7 +6,7 @@ import { createCommand } from "../../src/log/state.ts";
 import type { SplitStatus, Status } from "../../src/transport/status.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
-import { damage, grow, isBorn } from "../node/splitting.ts";
+import { damage, described, grow, isBorn } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
 
 const [low = "", otherLow = ""] = namesIn(0);
@@ -22,6 +22,11 @@ const put = (name: string) => api.send("PUT", `/v1/logs/${name}`);
 const fork = (name: string, source: string) => api.sendJson("PUT", `/v1/logs/${name}`, { fork: { source } });
 const dataOf = async (name: string) =>
   (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
+const beginRestore = (name: string) => {
+  const step = { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
+  const body = new Uint8Array(pack([{ kind: "restore", name, from: "file", step }]));
+  return api.send("POST", "/v1/clusters/main/restore", { body });
+};
 const recover = (group = "0") =>
   api.sendJson("POST", `/v1/clusters/main/members/3/recover?group=${group}`, {
     lost: [1, 2],
@@ -453,26 +458,48 @@ async function recoverWithout(missed: () => Promise<void>): Promise<void> {
   nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
 }
 
+describe("a name that gets its next log between the plan and the step `split`", () => {
+  const remove = (name: string) => api.send("DELETE", `/v1/logs/${name}`);
+  /** How many of the two groups have a log of this name, as a session finds it. */
+  const holdersOf = (name: string): number =>
+    Object.entries({ "main/3": 0, "main~8/1": 0x8000 }).filter(([node, slot]) => {
+      const answer = nodes.fleet.ask(node, { ...described(name), slot });
+      return answer.kind === "result" && answer.result.kind === "description";
+    }).length;
+
+  test("is refused for a fork in the other half, whose records a recovery of the old group would hide", async () => {
+    await recoverWithout(async () => {
+      await remove(low);
+      expect(await fork(low, high)).toMatchObject(problem(409, "name-taken"));
+      await remove(high);
+      await put(otherHigh);
+      expect((await fork(high, otherHigh)).status).toBe(201);
+    });
+    expect([holdersOf(low), holdersOf(high)]).toEqual([1, 1]);
+  });
+
+  test.each([
+    ["made", (name: string) => put(name)],
+    ["restored", (name: string) => beginRestore(name)],
+  ])(
+    "stays in its half if it is %s, so that no recovery leaves a log of it in each group",
+    async (_, make) => {
+      await fork(otherHigh, low);
+      await recoverWithout(async () => {
+        await remove(otherHigh);
+        expect((await make(otherHigh)).status).toBeLessThan(300);
+      });
+      expect(await dataOf(otherHigh)).toEqual([low]);
+      expect(holdersOf(otherHigh)).toBe(1);
+    },
+  );
+});
+
 test("a name whose first log a recovery has lost leads in a circle once a fork in the new group asks for it", async () => {
   await recoverWithout(async () => expect((await put(otherLow)).status).toBe(201));
   expect(await fork(otherLow, high)).toMatchObject(problem(409, "name-taken"));
   expect(await api.read(otherLow)).toMatchObject(problem(404, "log-not-found"));
+  expect(await api.appendRecords(otherLow, { data: "x" })).toMatchObject(problem(404, "log-not-found"));
   expect(await put(otherLow)).toMatchObject(problem(409, "name-taken"));
-});
-
-test("a name that leads in a circle after a recovery has no log, and a new log of that name gets a clear problem", async () => {
-  await put(otherHigh);
-  await recoverWithout(async () => {
-    await api.send("DELETE", `/v1/logs/${otherHigh}`);
-    expect((await fork(otherHigh, low)).status).toBe(201);
-  });
-  expect(await api.read(otherHigh)).toMatchObject(problem(404, "log-not-found"));
-  expect(await api.appendRecords(otherHigh, { data: "x" })).toMatchObject(problem(404, "log-not-found"));
-  expect(await put(otherHigh)).toMatchObject(problem(409, "name-taken"));
-  expect(await fork(otherHigh, low)).toMatchObject(problem(409, "name-taken"));
-  const step = { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
-  const body = new Uint8Array(pack([{ kind: "restore", name: otherHigh, from: "file", step }]));
-  expect(await api.send("POST", "/v1/clusters/main/restore", { body })).toMatchObject(
-    problem(409, "name-taken"),
-  );
+  expect(await beginRestore(otherLow)).toMatchObject(problem(409, "name-taken"));
 });
