@@ -75,10 +75,10 @@ export class Groups {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
     const send = (at: Call, { group }: Holder) => this.#router.command(at, group, command);
-    const circle = refused(
-      command.kind === "create" || command.kind === "restore" ? "name-taken" : "log-not-found",
-    );
-    return this.#follow(call, cluster, command.name, send, () => circle, canRepeat(command));
+    const isCreation = command.kind === "create" || command.kind === "restore";
+    const circle = refused(isCreation ? "name-taken" : "log-not-found");
+    const follow = () => this.#follow(call, cluster, command.name, send, () => circle, canRepeat(command));
+    return isCreation ? this.#renewAlias(call, cluster, command.name).then(follow) : follow();
   }
 
   /** Asks a node of the log's group. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
@@ -212,6 +212,17 @@ export class Groups {
       if (isProblem(error, "moved")) return null;
       throw error;
     }
+  }
+
+  /**
+   * Makes sure that the group of a name still has the alias that this isolate remembers. A forced recovery may have lost it, and no
+   * other isolate would find a new log behind it. That group then says where the name is.
+   */
+  async #renewAlias(call: Call, cluster: Cluster, name: string): Promise<void> {
+    const { alias } = this.holder(cluster, name);
+    if (alias === null) return;
+    await this.#writeAlias(call, cluster, name, alias);
+    this.#aliases.delete(keyOf(cluster, name));
   }
 
   #groupAt(cluster: Cluster, slot: number): Cluster {

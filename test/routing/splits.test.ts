@@ -235,7 +235,10 @@ describe("a cancellation that a forced recovery has lost, and that the lost node
 });
 
 describe("a fork whose alias the survivor of a forced recovery lacks", () => {
+  let maker: Harness;
+
   beforeEach(async () => {
+    maker = api;
     nodes.split();
     nodes.split("main~8");
     nodes.fleet.pass(100);
@@ -256,6 +259,20 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     const aliases = { kind: "documents", name: ALIASES_LOG, prefix: "", after: null, limit: 9 } as const;
     expect(nodes.query("main/3", aliases)).toMatchObject({ result: { documents: [{ key: otherLow }] } });
   });
+
+  test.each([
+    ["makes", (name: string) => put(name)],
+    ["restores", (name: string) => beginRestore(name)],
+  ])(
+    "is deleted, and the next log is found although an isolate that remembers the alias %s it",
+    async (_, make) => {
+      expect((await maker.send("DELETE", `/v1/logs/${otherLow}`)).status).toBe(204);
+      expect((await recover()).status).toBe(200);
+      api = maker;
+      expect((await make(otherLow)).status).toBeLessThan(300);
+      expect((await nodes.isolate().send("GET", `/v1/logs/${otherLow}`)).status).toBe(200);
+    },
+  );
 
   test("is found again once its own group is recovered too", async () => {
     nodes.loseMajority("main~c");

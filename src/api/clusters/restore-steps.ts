@@ -32,19 +32,23 @@ async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<num
   const halfMs = leftMs(at) / 2;
   let left = steps;
   for (let turn = 1; left[0] !== undefined; turn += 1) {
-    const fork = left.findIndex(({ step }) => step.kind === "begin" && step.fork !== null);
+    const alone = left.findIndex((step) => needsAlias(at, step));
     // After `turnsMax` turns, a step is sent alone. Then it gets an answer, even if its name leads in a circle.
-    if (fork === 0 || turn > turnsMax) {
+    if (alone === 0 || turn > turnsMax) {
       await carryOut(at, left[0]);
       left = left.slice(1);
     } else {
-      const end = fork === -1 ? left.length : fork;
+      const end = alone === -1 ? left.length : alone;
       left = [...(await sendToHolders(at, left.slice(0, end))), ...left.slice(end)];
     }
     if (left[0] !== steps[0] && (turn >= turnsMax || leftMs(at) < halfMs)) break;
   }
   return left[0] === undefined ? steps.length : steps.indexOf(left[0]);
 }
+
+/** Whether a step begins a log whose name may need an alias: a fork, or a log behind an alias that a recovery may have lost. */
+const needsAlias = ({ api, cluster }: Visit, { name, step }: RestoreCommand): boolean =>
+  step.kind === "begin" && (step.fork !== null || api.groups.holder(cluster, name).alias !== null);
 
 /**
  * Sends each step to the group that holds its log, as far as this isolate knows. Returns the steps that are not done, in order. A
