@@ -45,7 +45,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/member.ts",
     original: "isMoved || this.#propose(entry)",
     fault: "this.#propose(entry)",
-    seed: 9,
+    seed: 21,
   },
   {
     name: "split: a fork's rows are filtered by the slot of its own name",
@@ -108,7 +108,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/log/decide.ts",
     original: "slotToStore(command.name, home)",
     fault: "{}",
-    seed: 9,
+    seed: 17,
   },
   {
     name: "split: the step is written before all members hold the plan",
