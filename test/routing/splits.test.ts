@@ -201,6 +201,37 @@ describe("after a committed split is cancelled", () => {
   });
 });
 
+describe("a fork in a third group, whose alias only a new group has,", () => {
+  const heirs = ["main~4/1", "main~4/2", "main~4/3"];
+  const giveUp = () =>
+    nodes.isolate().send("DELETE", "/v1/clusters/main/groups/0/splits/4?accept_data_loss=true");
+
+  beforeEach(async () => {
+    nodes.split();
+    nodes.beginSplit();
+    nodes.down.add("main~4/3");
+    expect((await fork(middle, high)).status).toBe(201);
+    await api.appendRecords(middle, { data: "own" });
+    for (const node of heirs) nodes.fleet.wipe(node);
+    nodes.down.clear();
+    nodes.fleet.until(() => nodes.stepAt("main/1") === "in-doubt");
+  });
+
+  test("is found again after that group is given up", async () => {
+    expect((await giveUp()).status).toBe(204);
+    expect(await dataOf(middle)).toEqual([high, "own"]);
+  });
+
+  test("is reported as missing if the cancellation waits for a member, and a second request finds it again", async () => {
+    nodes.down.add("main/3");
+    expect((await giveUp()).status).toBe(204);
+    expect(console.error).toHaveBeenLastCalledWith(expect.stringContaining("main may lack the aliases"));
+    nodes.down.clear();
+    expect((await giveUp()).status).toBe(204);
+    expect(await dataOf(middle)).toEqual([high, "own"]);
+  });
+});
+
 describe("a cancellation that a forced recovery has lost, and that the lost nodes still report,", () => {
   beforeEach(async () => {
     for (const node of ["main/3", ...newNodes]) nodes.down.add(node);

@@ -1,6 +1,6 @@
-import { Problem } from "../../http/problem.ts";
+import { nullIfProblem, Problem } from "../../http/problem.ts";
 import { ALIASES_LOG, systemLogs } from "../../log/limits.ts";
-import { aliasCommand, slotOf, slotOfLife } from "../../log/slot.ts";
+import { aliasCommand, firstSlotOf, slotOf, slotOfLife } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import type { Cluster } from "../../routing/cluster.ts";
@@ -10,6 +10,9 @@ import type { Description, LogsQuery } from "../../transport/protocol.ts";
 
 /** The longest time for one call, ms. The other group may have lost its majority too, and the operator waits for an answer. */
 const callMs = 3_000;
+
+/** The pause between two looks at a split that is not cancelled yet, ms. */
+const pollMs = 100;
 
 /** The most logs in one call, and the most calls of one search. A Worker may make only 1,000 calls. */
 const [logsMax, pagesMax] = [200, 100];
@@ -37,6 +40,25 @@ export async function restoreAliases(recovered: Visit, elsewhere: readonly Descr
   if (!recovered.api.roster.hasSeveral(recovered.cluster)) return;
   await writeAliases(recovered, elsewhere);
   await writeAliases(recovered, await guestsIn(recovered, { left: pagesMax }));
+}
+
+/**
+ * Writes the aliases that are lost with a new group that was given up. Their forks may live in third groups, which have lost nothing.
+ * `old` is the visit to the old group, and `from` the new group's first slot. It waits for the cancellation for at most half of the time.
+ */
+export async function takeAliasesBack(old: Visit, from: number): Promise<void> {
+  const { api, cluster } = old;
+  const firstSlots = () => (api.roster.groups(cluster) ?? []).map(({ name }) => firstSlotOf(name));
+  if (firstSlots().every((slot) => slot === from || slot === firstSlotOf(cluster.name))) return;
+  const early = within(old, leftMs(old) / 2);
+  while (leftMs(early) > 0) {
+    const answer = await askGroup(early, { kind: "ends", names: [] }, newest).catch(nullIfProblem);
+    if (answer !== null && !firstSlots().includes(from)) return writeAliases(old, await guestsElsewhere(old));
+    await api.world.sleep(pollMs);
+  }
+  console.error(
+    `${cluster.name} may lack the aliases of forks in other groups: the split is not cancelled yet`,
+  );
 }
 
 /** The guests of the visit's group, as far as it names them in time. */

@@ -7,6 +7,7 @@ import { json, queryWith, route } from "../../routing/api-route.ts";
 import type { Survey } from "../../routing/bootstrap.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 import type { SplitRefusal, SplitRequest } from "../../transport/protocol.ts";
+import { takeAliasesBack } from "./lost-aliases.ts";
 import { reachGroup, surveyGroup } from "./surveys.ts";
 
 export const splitOutput = z
@@ -68,7 +69,9 @@ export const cancelSplit = route({
   },
   async handle({ c, params, query, visit }) {
     const cancel = { at: firstSlotOf(`~${params.into}`), acceptsLoss: query.accept_data_loss === "true" };
-    await send(await reachGroup(await visit(), params.group), { cancel });
+    const at = await reachGroup(await visit(), params.group);
+    await send(at, { cancel });
+    if (cancel.acceptsLoss) await takeAliasesBack(at, cancel.at);
     return c.body(null, 204);
   },
 });
