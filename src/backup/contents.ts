@@ -152,10 +152,14 @@ class Life {
     this.id = id;
   }
 
-  /** Compares two lives of a name. They are in different groups only if a forced recovery has lost the name's alias. */
+  /**
+   * Compares two lives of a name. They are in different groups only if a forced recovery has lost the name's alias. Then the
+   * deletion of one says nothing about the other.
+   */
   isNewerThan(other: Life | undefined): boolean {
     if (other === undefined) return true;
     if (other.group === this.group) return this.id > other.id;
+    if (other.#deleted !== this.#deleted) return other.#deleted;
     return (this.#state?.changedAt.life ?? 0) > (other.#state?.changedAt.life ?? 0);
   }
 

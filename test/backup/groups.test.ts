@@ -122,6 +122,16 @@ test("of two logs with one name, which a lost alias can leave, only the newer on
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main" }]);
 });
 
+test("of two logs with one name, one that was deleted later does not keep the other from being restored", async () => {
+  const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
+  run(other, [createCommand(gone), forkOf(gone, a)], { now: 1_000 });
+  run(home, [createCommand(a)], { now: 2_000 });
+  run(other, [{ kind: "delete", name: a }], { now: 3_000 });
+  const file = await fileOfGroups([new SmallArchive(home), new SmallArchive(other)]);
+  const { logs } = await contentsOf(partsIn([file]), theEnd);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main", deleted: false }]);
+});
+
 describe("a backup of several groups", () => {
   test("is not whole after any of its parts but the last, and goes on from each", async () => {
     const original = await lived(4);
