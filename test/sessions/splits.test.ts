@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { encodeRecords } from "../../src/log/records.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+import { type Command, toSeq } from "../../src/log/types.ts";
 import { Fleet } from "../node/fleet.ts";
 import { options } from "../node/leader.ts";
 import { Station } from "./station.ts";
@@ -120,6 +121,25 @@ test("a session in the new group serves a fork whose name has stayed behind", as
   split();
   const session = new Station(fleet, "main~8/3");
   expect(await session.request(append(otherLow), append(low))).toEqual(["appended", "moved"]);
+});
+
+test("a tail that moves before its snapshot is sent finds the snapshot in the new group", async () => {
+  const old = new Station(fleet, "main/2");
+  await old.request(append(high, 0), append(high, 1));
+  const value = encodeRecords([{ format: "text", headers: [], value: new TextEncoder().encode("state") }]);
+  run({ kind: "snapshot", name: high, before: toSeq(1), value });
+  const fromSnapshot = { ...tail(high), from: "snapshot" };
+  await old.request({ ...fromSnapshot, credit: 0 });
+  split();
+  old.say({ kind: "credit", tail: 0, bytes: 1_000 });
+  await old.until(() => old.wire.said.at(-1).kind === "moved");
+  expect(old.wire.said.slice(-2)).toMatchObject([{ kind: "tailing" }, { kind: "moved", next: 1 }]);
+
+  const next = new Station(fleet, "main~8/2");
+  await next.request(fromSnapshot);
+  await next.until(() => next.texts(0).length > 0);
+  const records = [{ seq: 1, data: "1" }];
+  expect(next.wire.said.at(-1)).toMatchObject({ snapshot: { before: 1, data: "state" }, records });
 });
 
 describe("a socket that slept through a split", () => {
