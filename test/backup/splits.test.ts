@@ -55,6 +55,10 @@ async function expectWhole(api: Harness, files: readonly string[], groups: reado
   expect(await seen(await restore(clusterWith(1), files))).toEqual(await seen(api));
 }
 
+function nameAt(slot: number): string {
+  for (let at = 0; ; at += 1) if (slotOf(`edge${at}`) === slot) return `edge${at}`;
+}
+
 const kindOf = (request: Request): string => (request.kind === "query" ? request.query.kind : request.kind);
 
 /** Runs `interrupt` once, before the request of this kind that has this number, from 1. */
@@ -87,6 +91,21 @@ describe("a backup", () => {
       deleted: false,
     });
     expect(limits).toEqual([]);
+  });
+
+  test("has the logs on both sides of a border that a cancelled split has shifted", async () => {
+    const cluster = new Splitting();
+    const sides = [nameAt(0x8000), nameAt(0x8001)];
+    for (const name of sides) await done(cluster.api.send("PUT", `/v1/logs/${name}`));
+    cluster.ask("main/1", { kind: "split" });
+    cluster.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: false } });
+    cluster.split();
+    for (const name of sides) await done(cluster.api.appendRecords(name, { data: name }));
+    const files = [await backedUp(cluster.api)];
+    const { logs } = await contentsOf(partsIn(files), theEnd);
+    expect(logs.map(({ group }) => group)).toEqual(["main", "main~8001"]);
+    const restored = await restore(clusterWith(2), files);
+    for (const name of sides) expect(await dataOf(restored, name)).toEqual([name]);
   });
 
   test("follows a split between two of its pages", async () => {
