@@ -21,6 +21,7 @@ import {
   low,
   newNodes,
   options,
+  otherLow,
   split,
   splitWithout,
   stepOf,
@@ -85,6 +86,35 @@ test("the survivor of a forced recovery splits only once it has new members, bec
   grow(fleet, "main/3", [4, 5]);
   expect(fleet.ask("main/3", { kind: "split" })).toMatchObject({ kind: "split" });
   vi.restoreAllMocks();
+});
+
+test.each([
+  ["log", "log = log + 64"],
+  ["name", `name = '${otherLow}'`],
+])("a wrong column `%s` at an old follower makes no new node miss a record", (_, change) => {
+  const fleet = filled();
+  const { database } = fleet.host("main/2");
+  database.sql.exec(`UPDATE entries SET ${change} WHERE name = ?`, high);
+  database.markDurable(database.written);
+  fleet.restart("main/2");
+  split(fleet);
+  for (const node of newNodes)
+    expect(fleet.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
+});
+
+test("a split reads only so many large states for a page, and the new group clears the rows that it gets too many", () => {
+  const fleet = filled({ ...options, appendBytesMax: 2_000_000, uncommittedBytesMax: 2_000_000 });
+  const names = Array.from({ length: 10 }, (_, at) => `${low}~${at}`);
+  const { count, records } = appendTo(low, { bytes: 1_000_000 });
+  for (const name of names) fleet.ask("main/1", doing(createCommand(name, { batch: { count, records } })));
+  for (const name of names) fleet.ask("main/1", doing(appendTo(name)));
+  const appendsAt = (node: string) =>
+    fleet.host(node).database.sql.exec("SELECT count(*) AS n FROM entries WHERE kind = 'append'").one().n;
+  fleet.ask("main/1", { kind: "split" });
+  fleet.until(() => isBorn(fleet, "main~8/2"));
+  expect(appendsAt("main~8/2")).toBe(4);
+  fleet.pass(5_000);
+  expect(newNodes.map(appendsAt)).toEqual([3, 3, 3]);
 });
 
 describe("a node with a damaged row of a step", () => {

@@ -3,6 +3,7 @@ import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "
 import { type Cut, mayBeStep, NEVER, type Split, STEP_PREFIX, splitsIn } from "../../log/splits.ts";
 import { sourceOf } from "../../log/state.ts";
 import type { LogId } from "../../log/types.ts";
+import type { Life } from "../../log/view.ts";
 import type { Identity } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
@@ -13,6 +14,9 @@ import type { Pulled, PullQuery, Request } from "../../transport/protocol.ts";
 
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
+
+/** The most bytes that one pulled page reads to prove that logs stay. A log's state may share its row with a large batch. */
+const proofBytesMax = 8_388_608;
 
 /** The system logs whose documents a new group inherits. */
 const inherited = [GROUPS_LOG, TENANTS_LOG, ALIASES_LOG];
@@ -179,16 +183,26 @@ export class Splits {
   /**
    * Which rows a new group with these slots needs. It gets the states of all logs. A name may belong to one half while its newest
    * life is a fork in the other half, and only the states show that.
+   *
+   * Only a row's data has a checksum, and a wrong column at this node must not make the new group lose a log. So a log is left out
+   * only if the data of its state says so. A row too many does no harm: the new group clears it.
    */
   #isNeededIn(slots: Slots, upTo: Index): (row: Entry) => boolean {
     const view = this.#storage.view(upTo);
     const known = new Map<LogId, boolean>();
+    let proofBytes = 0;
+    const isTheirs = (life: Pick<Life, "name" | "state">): boolean =>
+      systemLogs.includes(life.name) ? inherited.includes(life.name) : hasSlot(slots, slotOfLife(life));
     const moves = (log: LogId): boolean => {
       const life = view.lifeOf(log);
-      if (life === null) return false;
-      return systemLogs.includes(life.name)
-        ? inherited.includes(life.name)
-        : hasSlot(slots, slotOfLife(life));
+      if (life === null || isTheirs(life)) return true;
+      // No group clears a system log.
+      if (proofBytes > proofBytesMax && !systemLogs.includes(life.name)) return true;
+      const [row] = this.#storage.rows(life.index, life.index, 0, 1);
+      const logged = row && toLogEntry(row);
+      if (!logged || !("state" in logged)) return true;
+      proofBytes += row.data.length;
+      return (logged.kind === "create" ? row.index : logged.log) !== log || isTheirs(logged);
     };
     return (row) => {
       const logged = toLogEntry(row);
