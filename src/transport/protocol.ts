@@ -456,6 +456,8 @@ export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly isCleared?: true;
   /** The last forced recovery that the node knows: see `Configuration`. */
   readonly recoveryTerm: number;
+  /** See `pageChecksum` in `node/groups/splits.ts`. It is 0 if the page brings the node no further. */
+  readonly checksum: number;
 }
 
 /** Archived batches, except those that no reader can ask for any more. */

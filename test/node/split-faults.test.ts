@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
+import type { Pulled, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
 import { Fleet } from "./fleet.ts";
@@ -100,6 +100,23 @@ test.each([
   split(fleet);
   for (const node of newNodes)
     expect(fleet.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
+});
+
+test.each<[string, (page: Pulled) => Partial<Pulled>]>([
+  ["a wrong end", ({ upTo }) => ({ upTo: toIndex(upTo + 64) })],
+  ["no rows", () => ({ entries: [] })],
+])("a new node drops a pulled page that arrives with %s", (_, change) => {
+  const fleet = filled();
+  const host = fleet.host("main~8/1");
+  const ask = host.ask.bind(host);
+  vi.spyOn(host, "ask").mockImplementationOnce((to, request, ms, done) =>
+    ask(to, request, ms, (answer) => {
+      if (answer?.kind !== "result" || answer.result.kind !== "pulled") throw new Error("no page");
+      done({ ...answer, result: { ...answer.result, ...change(answer.result) } });
+    }),
+  );
+  split(fleet);
+  expect(fleet.ask("main~8/1", described(high))).toMatchObject({ result: { tail: 3 } });
 });
 
 test("a split reads only so many large states for a page, and the new group clears the rows that it gets too many", () => {

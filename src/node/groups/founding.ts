@@ -7,6 +7,7 @@ import type { Answer, FoundAnswer, FoundRequest, Pulled, Request } from "../../t
 import type { Host } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
 import { Load } from "../requests/load.ts";
+import { pageChecksum } from "./splits.ts";
 
 /** A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is cancelled. */
 const lookEveryTimeouts = 10;
@@ -146,7 +147,7 @@ export class Founding {
       this.#giveUp();
       return false;
     }
-    if (page === null || age !== 0 || page.upTo <= this.upTo || !page.entries.every(isIntact)) {
+    if (page === null || age !== 0 || page.upTo <= this.upTo || !isUndamaged(this.upTo, page)) {
       this.#misses += 1;
       return false;
     }
@@ -202,6 +203,10 @@ export class Founding {
     for (const { index, end } of [...this.#waits]) if (this.state !== "pulling" || index <= this.upTo) end();
   }
 }
+
+/** Whether a page is as its source has sent it, in answer to a pull after this index. */
+const isUndamaged = (after: Index, page: Pulled): boolean =>
+  page.entries.every(isIntact) && page.checksum === pageChecksum(after, page);
 
 /** The state of an unborn node. One that gives up removes its rows, so its term notes whether it had any. */
 function stateOf({ isRemoved, currentTerm }: HardState): Founding["state"] {

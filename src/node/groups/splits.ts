@@ -5,6 +5,7 @@ import { sourceOf } from "../../log/state.ts";
 import type { LogId } from "../../log/types.ts";
 import type { Life } from "../../log/view.ts";
 import type { Identity } from "../../raft/configuration.ts";
+import { crc32c } from "../../raft/crc32c.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
@@ -165,7 +166,14 @@ export class Splits {
   pulled({ at, after, bytesMax }: PullQuery, upTo: Index): Pulled {
     const { recoveryTerm } = this.#raft.state.configuration;
     const split = this.openAt(upTo);
-    const nothing = { kind: "pulled", recoveryTerm, entries: [], upTo: after, leader: null } as const;
+    const nothing = {
+      kind: "pulled",
+      recoveryTerm,
+      entries: [],
+      upTo: after,
+      leader: null,
+      checksum: 0,
+    } as const;
     if (this.all.some((one) => one.at === at && one.steps.cleared !== NEVER))
       return { ...nothing, isOver: true, isCleared: true };
     if (split?.at !== at) return { ...nothing, isOver: true };
@@ -177,7 +185,8 @@ export class Splits {
     const reached = rows.at(-1)?.index ?? end;
     const entries = rows.filter(this.#isNeededIn({ from: at, until: this.#before(split).until }, upTo));
     const leader = reached === split.steps.split ? split.leader : null;
-    return { ...nothing, entries, upTo: reached, leader, isOver: false };
+    const page = { entries, upTo: reached, leader };
+    return { ...nothing, ...page, checksum: pageChecksum(after, page), isOver: false };
   }
 
   /**
@@ -212,6 +221,12 @@ export class Splits {
       return isNeeded;
     };
   }
+}
+
+/** CRC-32C over the bounds of a pulled page, and over which rows it has. A page leaves rows out, so a wrong end would skip some unnoticed. */
+export function pageChecksum(after: Index, page: Pick<Pulled, "entries" | "upTo" | "leader">): number {
+  const words = [after, page.upTo, page.leader ?? 0, ...page.entries.map(({ index }) => index)];
+  return crc32c(new Uint8Array(new Float64Array(words).buffer));
 }
 
 /**
