@@ -9,7 +9,7 @@ import {
 } from "../log/documents.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
-import { firstSlotOf, holds } from "../log/slot.ts";
+import { firstSlotOf, groupIdOf, holds } from "../log/slot.ts";
 import {
   type Ancestor,
   type DocumentEntry,
@@ -99,7 +99,8 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   // A name's newest life in a group may belong to another group. Then its older lives are over too.
   const ofGroups = [...Map.groupBy(lives.values(), ({ group }) => group).values()];
   const inGroups = ofGroups.flatMap((own) => [...newestOf(own).values()]);
-  const newest = newestOf(inGroups.filter((life) => life.countsIn(groups.get(life.group)?.end)));
+  const counted = inGroups.filter((life) => life.countsIn(groups.get(life.group)?.end));
+  const newest = newestOf(counted);
   const documents = [...(newest.get(SUBSCRIPTIONS_LOG)?.documents ?? [])];
   const subscriptions = new Map(
     documents
@@ -109,10 +110,21 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   const limits = [...(newest.get(TENANTS_LOG)?.documents ?? [])]
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
-  const logs = [...newest.values()].flatMap((life) => life.found(until) ?? []);
+  const logs = counted.flatMap((life) => {
+    const log = life.found(until);
+    if (log === null) return [];
+    return newest.get(log.name) === life ? log : { ...log, name: secondNameOf(log) };
+  });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   return { cluster, groups: [...groups.values()], logs: inOrder, subscriptions, limits };
 }
+
+/**
+ * The name for a log whose own name goes to a log of another group, which a lost alias can cause. Such a log must be restored too,
+ * even if it is deleted: forks may read its records. A long name is cut, to make room for the ending.
+ */
+const secondNameOf = ({ name, group, id }: FoundLog): string =>
+  `${name.slice(0, 200).replace(/\/$/, "")}~hidden-${groupIdOf(group)}-${id}`;
 
 const isSystemLog = (name: string | null): boolean => name !== null && systemLogs.includes(name);
 

@@ -177,8 +177,8 @@ class Replay {
       yield* this.#skip(source, start);
     }
     this.#tails.set(target, start);
-    const { sourceName = "", anchor = start, subOffset = 0 } = fork ?? {};
-    const forked = fork === null ? null : { sourceName, anchor, subOffset };
+    const { anchor = start, subOffset = 0 } = fork ?? {};
+    const forked = source === undefined ? null : { sourceName: source.name, anchor, subOffset };
     const settings = { contentType, ...(isRule(archive) && { archive }) };
     yield this.#step(target, { kind: "begin", start, beyond, createdAt, fork: forked, ...settings });
   }

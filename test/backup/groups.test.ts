@@ -7,6 +7,7 @@ import { groupsIn, partsIn } from "../../src/cli/backup/parts-in.ts";
 import { pack } from "../../src/log/packed.ts";
 import { groupNameAt, SLOTS } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { type Harness, problem } from "../api/harness.ts";
 import { appendTo, begun, forkOf, run } from "../storage/fixture.ts";
@@ -90,6 +91,9 @@ async function fileOfGroups(archives: readonly SmallArchive[]): Promise<string> 
   return fileOf(Buffer.concat((await Promise.all(groups)).flat()));
 }
 
+const fillsOf = async (api: Harness, name: string) =>
+  (await api.read(name)).json.records.map(({ base64 }: { base64: string }) => atob(base64).charCodeAt(0));
+
 test("archived records come from the archive of their own group", async () => {
   const archives = [a, gone].map((name, group) => {
     const archive = new SmallArchive(begun(memoryStorage()));
@@ -102,8 +106,6 @@ test("archived records come from the archive of their own group", async () => {
   const file = await fileOfGroups(archives);
   const { logs } = await contentsOf(partsIn([file]), theEnd);
   expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
-  const fillsOf = async (api: Harness, name: string) =>
-    (await api.read(name)).json.records.map(({ base64 }: { base64: string }) => atob(base64).charCodeAt(0));
   const copy = await restore(clusterWith(4), [file]);
   expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
   expect(await fillsOf(copy, gone)).toEqual([10, 11, 12, 13, 14, 15]);
@@ -111,7 +113,7 @@ test("archived records come from the archive of their own group", async () => {
   expect(await fillsOf(await restore(copy, [file], `${gone}-fork`), "copy")).toEqual([10, 11, 12]);
 });
 
-test("of two logs with one name, which a lost alias can leave, only the newer one is restored", async () => {
+test("of two logs with one name, which a lost alias can leave, the newer one keeps the name", async () => {
   const archives = [2_000, 1_000].map((now, group) => {
     const storage = begun(memoryStorage());
     const made = group === 0 ? [createCommand(a)] : [createCommand(gone), forkOf(gone, a)];
@@ -130,6 +132,35 @@ test("of two logs with one name, one that was deleted later does not keep the ot
   const file = await fileOfGroups([new SmallArchive(home), new SmallArchive(other)]);
   const { logs } = await contentsOf(partsIn([file]), theEnd);
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main", deleted: false }]);
+});
+
+describe("the older of two logs with one name", () => {
+  const deep = `${gone}~deep`;
+
+  /** In the second group, `name` is a fork with a fork of its own. The first group has a newer log of that name. */
+  function fileWith(name: string, last: readonly Command[] = []): Promise<string> {
+    const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
+    const forks = [forkOf(gone, name), appendTo(name, { fill: 2 }), forkOf(name, deep)];
+    run(other, [createCommand(gone), appendTo(gone, { fill: 1 }), ...forks, ...last], { now: 1_000 });
+    run(home, [createCommand(name), appendTo(name, { fill: 3 })], { now: 2_000 });
+    return fileOfGroups([new SmallArchive(home), new SmallArchive(other)]);
+  }
+
+  test("still gives its records to its forks, although it is deleted", async () => {
+    const copy = await restore(clusterWith(4), [await fileWith(a, [{ kind: "delete", name: a }])]);
+    expect([await fillsOf(copy, a), await fillsOf(copy, deep)]).toEqual([[3], [1, 2]]);
+    expect((await copy.send("GET", "/v1/logs")).json.logs).toHaveLength(3);
+  });
+
+  test.each([
+    ["short", a],
+    ["long", `${`${a}~`.padEnd(199, "x")}/${"y".repeat(55)}`],
+  ])("is restored under a second name if its name is %s", async (_, name) => {
+    const copy = await restore(clusterWith(4), [await fileWith(name)]);
+    const { logs } = (await copy.send("GET", "/v1/logs?contains=~hidden-8-")).json;
+    expect(await fillsOf(copy, logs[0].name)).toEqual([1, 2]);
+    expect(await fillsOf(copy, name)).toEqual([3]);
+  });
 });
 
 describe("a backup of several groups", () => {
