@@ -122,12 +122,20 @@ export class Groups {
   ): Promise<A> {
     let call = first;
     const followed = new Set<number>();
+    let isRemembered = true;
     for (let hops = 0; hops < hopsMax; hops += 1) {
       const holder = this.holder(cluster, name);
       const { group, alias } = holder;
+      isRemembered &&= alias !== null;
       try {
         const at = alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } };
         const answer = await send(at, holder);
+        // A forced recovery may have lost the alias, and the name's own group may have a new log. So only that group's way counts.
+        if (isRemembered && findsNoLog(answer)) {
+          this.#aliases.delete(keyOf(cluster, name));
+          followed.clear();
+          continue;
+        }
         const slot = aliasIn(answer);
         if (slot === null) return answer;
         if (followed.has(slot)) return inCircle(answer);
@@ -255,6 +263,11 @@ const isProblem = (error: unknown, kind: Problem["kind"]): boolean =>
   error instanceof Problem && error.kind === kind;
 
 const refusalIn = (outcome: Outcome): Refusal | null => (isRefused(outcome) ? outcome.refusal : null);
+
+function findsNoLog(answer: Outcome | QueryAnswer): boolean {
+  const reason = answer.kind === "result" ? answer.result.kind : refusalIn(answer)?.reason;
+  return reason === "log-not-found" || reason === "log-gone";
+}
 
 /** The slot of an alias, if the answer names one. */
 function aliasIn(answer: Outcome | QueryAnswer): number | null {

@@ -14,6 +14,8 @@ const [middle = ""] = namesIn(1);
 const [upper = ""] = namesIn(2);
 const [high = "", otherHigh = ""] = namesIn(3);
 const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
+const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
+const body = JSON.stringify({ records: [{ data: "once" }] });
 
 let nodes: FleetNodes;
 let api: Harness;
@@ -66,9 +68,6 @@ describe("a request that meets a split", () => {
   });
 
   describe("after its answer was lost", () => {
-    const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
-    const body = JSON.stringify({ records: [{ data: "once" }] });
-
     beforeEach(() => {
       const happen = (): void => {
         nodes.split();
@@ -304,6 +303,16 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
       expect((await nodes.isolate().send("GET", `/v1/logs/${otherLow}`)).status).toBe(200);
     },
   );
+
+  test.each([
+    ["reads", () => maker.read(otherLow)],
+    ["appends to", () => maker.append(otherLow, body, producer)],
+  ])("is deleted, and an isolate that remembers the alias %s the next log of that name", async (_, use) => {
+    expect((await maker.send("DELETE", `/v1/logs/${otherLow}`)).status).toBe(204);
+    expect((await recover()).status).toBe(200);
+    expect((await put(otherLow)).status).toBe(201);
+    expect((await use()).status).toBe(200);
+  });
 
   test("is found again once its own group is recovered too", async () => {
     nodes.loseMajority("main~c");
