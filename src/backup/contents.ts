@@ -9,7 +9,7 @@ import {
 } from "../log/documents.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
-import { firstSlotOf, groupIdOf, holds } from "../log/slot.ts";
+import { firstSlotOf, groupIdOf, hasSlot, holds, slotOf } from "../log/slot.ts";
 import {
   type Ancestor,
   type DocumentEntry,
@@ -68,6 +68,9 @@ export interface Contents {
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
 }
 
+/** The groups of a backup, by their names. */
+type Groups = ReadonlyMap<string, WholeGroup>;
+
 /** Names a life among those of all groups. */
 export const lifeKey = (group: string, id: LogId): string => `${group} ${id}`;
 
@@ -98,9 +101,9 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   if (cluster === undefined) throw new BackupError("cut", "It is empty.");
   // A name's newest life in a group may belong to another group. Then its older lives are over too.
   const ofGroups = [...Map.groupBy(lives.values(), ({ group }) => group).values()];
-  const inGroups = ofGroups.flatMap((own) => [...newestOf(own).values()]);
+  const inGroups = ofGroups.flatMap((own) => [...newestOf(own, groups).values()]);
   const counted = inGroups.filter((life) => life.countsIn(groups.get(life.group)?.end));
-  const newest = newestOf(counted);
+  const newest = newestOf(counted, groups);
   const documents = [...(newest.get(SUBSCRIPTIONS_LOG)?.documents ?? [])];
   const subscriptions = new Map(
     documents
@@ -132,10 +135,10 @@ const isSystemLog = (name: string | null): boolean => name !== null && systemLog
  * The newest life of each name. The parts of a backup are read at different times, so the first parts may have rows of earlier
  * lives.
  */
-function newestOf(lives: Iterable<Life>): Map<string, Life> {
+function newestOf(lives: Iterable<Life>, groups: Groups): Map<string, Life> {
   const newest = new Map<string, Life>();
   for (const life of lives)
-    if (life.name !== null && life.isNewerThan(newest.get(life.name))) newest.set(life.name, life);
+    if (life.name !== null && life.replaces(newest.get(life.name), groups)) newest.set(life.name, life);
   return newest;
 }
 
@@ -166,13 +169,19 @@ class Life {
 
   /**
    * Compares two lives of a name. They are in different groups only if a forced recovery has lost the name's alias. Then the
-   * deletion of one says nothing about the other.
+   * deletion of one says nothing about the other, and requests find the one in the name's own group, even if it is older.
    */
-  isNewerThan(other: Life | undefined): boolean {
+  replaces(other: Life | undefined, groups: Groups): boolean {
     if (other === undefined) return true;
     if (other.group === this.group) return this.id > other.id;
     if (other.#deleted !== this.#deleted) return other.#deleted;
+    if (other.#isAtHome(groups) !== this.#isAtHome(groups)) return this.#isAtHome(groups);
     return (this.#state?.changedAt.life ?? 0) > (other.#state?.changedAt.life ?? 0);
+  }
+
+  #isAtHome(groups: Groups): boolean {
+    const slots = groups.get(this.group)?.end.slots;
+    return slots !== undefined && hasSlot(slots, slotOf(this.name ?? ""));
   }
 
   /**

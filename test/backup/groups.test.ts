@@ -113,8 +113,11 @@ test("archived records come from the archive of their own group", async () => {
   expect(await fillsOf(await restore(copy, [file], `${gone}-fork`), "copy")).toEqual([10, 11, 12]);
 });
 
-test("of two logs with one name, which a lost alias can leave, the newer one keeps the name", async () => {
-  const archives = [2_000, 1_000].map((now, group) => {
+test.each([
+  ["newer", [2_000, 1_000]],
+  ["older", [1_000, 2_000]],
+])("of two logs with one name, the one in the name's own group keeps it if it is %s", async (_, times) => {
+  const archives = times.map((now, group) => {
     const storage = begun(memoryStorage());
     const made = group === 0 ? [createCommand(a)] : [createCommand(gone), forkOf(gone, a)];
     run(storage, made, { now });
@@ -134,7 +137,7 @@ test("of two logs with one name, one that was deleted later does not keep the ot
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main", deleted: false }]);
 });
 
-describe("the older of two logs with one name", () => {
+describe("a log that another log of its name hides", () => {
   const deep = `${gone}~deep`;
 
   /** In the second group, `name` is a fork with a fork of its own. The first group has a newer log of that name. */
