@@ -160,14 +160,18 @@ export class Operator {
     else scheduler.after(timeoutMs / 4, () => this.wipeAllBefore(late));
   }
 
-  /** A group that has begun a split of its own is spared. */
+  /**
+   * A group that has begun a split of its own is spared. So is one whose nodes are all born: its release may be on the way, and
+   * then no copy would be left.
+   */
   #wipeAll(group: string): void {
     const { machines } = this.#network;
     const own = machines.filter((one) => one.group === group);
     const isParent =
       own.some(({ status }) => status?.split && groupNameAt("main", status.split.at) !== group) ||
       machines.some(({ status }) => status?.identity.origin?.group === group);
-    if (isParent || !this.#world.strikes(1, "storage lost, all of a new group")) return;
+    const isBorn = own.length > 0 && own.every(({ isStarted }) => isStarted);
+    if (isParent || isBorn || !this.#world.strikes(1, "storage lost, all of a new group")) return;
     this.#wiped.add(group);
     for (const machine of own) machine.wipe();
   }
