@@ -103,20 +103,24 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   const ofGroups = [...Map.groupBy(lives.values(), ({ group }) => group).values()];
   const inGroups = ofGroups.flatMap((own) => [...newestOf(own, groups).values()]);
   const counted = inGroups.filter((life) => life.countsIn(groups.get(life.group)?.end));
-  const newest = newestOf(counted, groups);
-  const documents = [...(newest.get(SUBSCRIPTIONS_LOG)?.documents ?? [])];
+  const documentsOf = (log: string) => [...(counted.find(({ name }) => name === log)?.documents ?? [])];
   const subscriptions = new Map(
-    documents
+    documentsOf(SUBSCRIPTIONS_LOG)
       .filter(([key]) => key.startsWith(SUBSCRIPTION_PREFIX))
       .map(([key, value]) => [key.slice(SUBSCRIPTION_PREFIX.length), value]),
   );
-  const limits = [...(newest.get(TENANTS_LOG)?.documents ?? [])]
+  const limits = documentsOf(TENANTS_LOG)
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
-  const logs = counted.flatMap((life) => {
-    const log = life.found(until);
+  // A log from after the moment takes no name from another one.
+  const found = new Map(counted.map((life) => [life, life.found(until)]));
+  const named = newestOf(
+    counted.filter((life) => found.get(life) !== null),
+    groups,
+  );
+  const logs = [...found].flatMap(([life, log]) => {
     if (log === null) return [];
-    return newest.get(log.name) === life ? log : { ...log, name: secondNameOf(log) };
+    return named.get(log.name) === life ? log : { ...log, name: secondNameOf(log) };
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   return { cluster, groups: [...groups.values()], logs: inOrder, subscriptions, limits };

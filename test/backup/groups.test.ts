@@ -164,6 +164,11 @@ describe("a log that another log of its name hides", () => {
     expect(await fillsOf(copy, logs[0].name)).toEqual([1, 2]);
     expect(await fillsOf(copy, name)).toEqual([3]);
   });
+
+  test("keeps its name at a moment before the other log was made", async () => {
+    const { logs } = await contentsOf(partsIn([await fileWith(a)]), { ...theEnd, time: 1_500 });
+    expect(logs.map(({ name }) => name)).toEqual([gone, a, deep]);
+  });
 });
 
 describe("a backup of several groups", () => {
