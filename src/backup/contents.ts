@@ -30,6 +30,8 @@ export interface FoundLog {
   readonly group: string;
   readonly id: LogId;
   readonly name: string;
+  /** Set if a log of another group has taken its name. Then `name` is its second name. */
+  readonly isHidden?: true;
   /** The newest state, even if it comes from after the moment. */
   readonly state: LogState;
   readonly deleted: boolean;
@@ -120,7 +122,7 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   );
   const logs = [...found].flatMap(([life, log]) => {
     if (log === null) return [];
-    return named.get(log.name) === life ? log : { ...log, name: secondNameOf(log) };
+    return named.get(log.name) === life ? log : { ...log, name: secondNameOf(log), isHidden: true as const };
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   return { cluster, groups: [...groups.values()], logs: inOrder, subscriptions, limits };

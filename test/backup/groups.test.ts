@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { describe, expect, test } from "vitest";
 import { contentsOf } from "../../src/backup/contents.ts";
 import { frame, framesOf } from "../../src/backup/frames.ts";
@@ -10,6 +11,7 @@ import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { type Harness, problem } from "../api/harness.ts";
+import { Program } from "../cli/program.ts";
 import { appendTo, begun, forkOf, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
 import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
@@ -163,6 +165,13 @@ describe("a log that another log of its name hides", () => {
     const { logs } = (await copy.send("GET", "/v1/logs?contains=~hidden-8-")).json;
     expect(await fillsOf(copy, logs[0].name)).toEqual([1, 2]);
     expect(await fillsOf(copy, name)).toEqual([3]);
+  });
+
+  test("is named by `restore --verify`, so that an operator can restore it alone", async () => {
+    const file = await fileWith(a);
+    const { stdout } = await new Program(dirname(file)).run("restore", file, "--verify");
+    const [, second = ""] = /second name.*: (.*)\./.exec(stdout) ?? [];
+    expect(await fillsOf(await restore(clusterWith(1), [file], second), "copy")).toEqual([1, 2]);
   });
 
   test("keeps its name at a moment before the other log was made", async () => {

@@ -51,7 +51,8 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   const found = summaryOf(contents, selection);
   const rest = log === undefined ? subscriptionsText(found, subscriptions) : "";
   const aged = keepAll ? "" : agedText(selection);
-  const text = (): string => `${textOf(found, momentText(until, contents))}${aged}${rest}`;
+  const text = (): string =>
+    `${textOf(found, momentText(until, contents))}${hiddenText(selection)}${aged}${rest}`;
   if (verify) return answer(found, () => `${files} is whole. ${text()}`);
   const client = connect();
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
@@ -109,6 +110,13 @@ function textOf({ cluster, logs, records, incomplete }: Summary, moment: string)
       `These logs were not whole yet when the backup was made, and take no records: ${incomplete.join(", ")}. Delete them, and bring them back from the file that they came from.`,
   ];
   return lines.filter(Boolean).join("\n");
+}
+
+/** Names the logs that get a second name. */
+function hiddenText({ targets }: Selection): string {
+  const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
+  if (hidden.length === 0) return "";
+  return `\nThese logs get a second name, because a forced recovery has left another log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
 }
 
 /** Names the logs that may lose records as soon as they are restored. */
