@@ -44,7 +44,7 @@ const originMs = 1_000;
 export class Groups {
   readonly #router: Router;
   readonly #roster: Roster;
-  /** The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one, but never nowhere. */
+  /** The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one. */
   readonly #aliases = new Map<string, number>();
 
   constructor(router: Router, roster: Roster) {
@@ -130,7 +130,7 @@ export class Groups {
       try {
         const at = alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } };
         const answer = await send(at, holder);
-        // A forced recovery may have lost the alias, and the name's own group may have a new log. So only that group's way counts.
+        // The name's own group is asked next. A forced recovery may have lost the alias there, and the name may have a new log.
         if (isRemembered && findsNoLog(answer)) {
           this.#aliases.delete(keyOf(cluster, name));
           followed.clear();
@@ -224,7 +224,7 @@ export class Groups {
 
   /**
    * Makes sure that the group of a name still has the alias that this isolate remembers. A forced recovery may have lost it, and no
-   * other isolate would find a new log behind it. That group then says where the name is.
+   * other isolate would find a new log behind it. The isolate then forgets the alias, so that the group says where the name is.
    */
   async #renewAlias(call: Call, cluster: Cluster, name: string): Promise<void> {
     const { alias } = this.holder(cluster, name);

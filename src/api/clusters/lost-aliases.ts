@@ -44,7 +44,8 @@ export async function restoreAliases(recovered: Visit, elsewhere: readonly Descr
 
 /**
  * Writes the aliases that are lost with a new group that was given up. Their forks may live in third groups, which have lost nothing.
- * `old` is the visit to the old group, and `from` the new group's first slot. It waits for the cancellation for at most half of the time.
+ * `old` is the visit to the old group, and `from` the new group's first slot. It waits for the cancellation for at most half of the
+ * time. It searches only after that, so a writer may take such a name first.
  */
 export async function takeAliasesBack(old: Visit, from: number): Promise<void> {
   const { api, cluster } = old;

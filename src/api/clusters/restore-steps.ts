@@ -25,8 +25,9 @@ export async function takeSteps(at: Visit, steps: readonly RestoreCommand[]): Pr
 }
 
 /**
- * Takes the steps up to the next fork in all groups at once, then the fork's first step alone, and so on. A fork begins after all
- * earlier steps of its source, and before all later ones. No turn begins in the second half of the time, unless no step is done.
+ * Takes the steps in all groups at once, up to the next one that may need an alias. Then it takes that step alone, and so on. So a
+ * fork begins after all earlier steps of its source, and before all later ones. No turn begins in the second half of the time,
+ * unless no step is done.
  */
 async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<number> {
   const halfMs = leftMs(at) / 2;
