@@ -64,7 +64,7 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
   report(api, "main~8", { split: { ...split, step: "in-doubt" } });
   const ask = vi
     .spyOn(api.nodes, "ask")
-    .mockResolvedValue({ answer: { kind: "split", at: split.at }, members: null });
+    .mockResolvedValueOnce({ answer: { kind: "split", at: split.at }, members: null });
   expect(await program.run("groups", "cancel")).toMatchObject({
     code: 2,
     stderr: expect.stringMatching(/Group a would be given up.*Nothing was done/s),
@@ -74,7 +74,7 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
     code: 0,
     stdout: "Group a is given up. Group 8 serves the logs again once all its members know that.\n",
   });
-  expect(ask.mock.lastCall?.slice(0, 2)).toMatchObject([
+  expect(ask.mock.calls[0]?.slice(0, 2)).toMatchObject([
     { cluster: "main~8" },
     { kind: "split", cancel: { at: split.at, acceptsLoss: true } },
   ]);
