@@ -83,11 +83,11 @@ test("one log comes from its own group, though logs of other groups have the sam
     );
 });
 
-/** A file with two groups, which has these storages as they are. */
+/** A file with a group for each of these storages, as they are. */
 async function fileOfGroups(archives: readonly SmallArchive[]): Promise<string> {
   const groups = archives.map((archive, at) =>
     backUp(archive, undefined, toIndex(0), {
-      cluster: { name: groupNameAt("main", (at * SLOTS) / 2), groups: 2 },
+      cluster: { name: groupNameAt("main", (at * SLOTS) / archives.length), groups: archives.length },
     }),
   );
   return fileOf(Buffer.concat((await Promise.all(groups)).flat()));
@@ -127,6 +127,16 @@ test.each([
   });
   const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main" }]);
+});
+
+test("of forks with one name in other groups than the name's, the newest keeps it", async () => {
+  const archives = [0, 1_000, 3_000, 2_000].map((now, group) => {
+    const [storage, source] = [begun(memoryStorage()), nameIn(group, "source")];
+    run(storage, [createCommand(source), ...(group === 0 ? [] : [forkOf(source, a)])], { now });
+    return new SmallArchive(storage);
+  });
+  const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main~8" }]);
 });
 
 test("of two logs with one name, one that was deleted later does not keep the other from being restored", async () => {
