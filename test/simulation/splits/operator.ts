@@ -183,13 +183,17 @@ export class Operator {
       const { group, from, parent, configuration } = ledger;
       if (hasDisasters) this.#leaveSign(ledger);
       else if (!this.#wiped.has(group)) continue;
-      const dead = configuration.voters.filter((id) => this.#network.machine(group, id).isDead);
-      const [first] = dead;
-      if (first === undefined) continue;
+      const isDead = (id: NodeId): boolean => this.#network.machine(group, id).isDead;
+      const lacksMajority = (ids: readonly NodeId[]): boolean =>
+        ids.length > 0 && ids.filter(isDead).length >= ids.length / 2;
+      // During a change of members, the old voters need a majority too.
+      const isStuck = [configuration.voters, configuration.outgoing].some(lacksMajority);
+      const first = configuration.voters.find(isDead);
+      if (first === undefined && !isStuck) continue;
       const [survivor] = this.#survivors(ledger);
       // If the lost node led a sleeping group, the others elect nobody until a request wakes them.
       if (hasDisasters && survivor !== undefined) this.#ask(survivor, { kind: "read-index" });
-      if (dead.length < configuration.voters.length / 2)
+      if (first !== undefined && !isStuck)
         for (const leader of this.leadersOf(group)) this.replace(leader, first);
       else if (parent?.step(from, "released") === null && !(hasDisasters && survivor))
         for (const leader of this.leadersOf(parent.group)) this.giveUp(leader, from);
