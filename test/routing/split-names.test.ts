@@ -5,14 +5,13 @@ import { slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { SplitStatus, Status } from "../../src/transport/status.ts";
 import { type Harness, problem } from "../api/harness.ts";
-import { described, isBorn } from "../node/splitting.ts";
+import { described, isBorn, newNodes } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
 
 const [low = "", otherLow = ""] = namesIn(0);
 const [middle = ""] = namesIn(1);
 const [upper = ""] = namesIn(2);
 const [high = "", otherHigh = ""] = namesIn(3);
-const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
 const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
 const body = JSON.stringify({ records: [{ data: "once" }] });
 

@@ -1,13 +1,12 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
-import { damage, grow } from "../node/splitting.ts";
+import { damage, grow, newNodes } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
 
 const [low = "", otherLow = ""] = namesIn(0);
 const [middle = ""] = namesIn(1);
 const [high = ""] = namesIn(3);
-const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
 const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
 const body = JSON.stringify({ records: [{ data: "once" }] });
 
