@@ -84,7 +84,8 @@ class ModelLog {
   #create(now: number): object {
     const fresh = !this.exists;
     if (fresh) {
-      this.#advance(now);
+      // A new life does not depend on the clocks of the old ones.
+      this.time = now;
       this.done.clear();
       Object.assign(this, { exists: true, earliest: this.tail, closed: false, token: null, writerSeq: null });
     }
@@ -182,7 +183,7 @@ function outcomeOf(storage: Storage, asked: Command, now: number): Outcome {
 
 it("decisions equal those of a simple model, and time never goes back in a log", () => {
   fc.assert(
-    fc.property(fc.array(fc.tuple(anyCommand, fc.nat(100)), { maxLength: 80 }), (history) => {
+    fc.property(fc.array(fc.tuple(anyCommand, fc.nat(100)), { maxLength: 80, size: "max" }), (history) => {
       const storage = begun(memoryStorage());
       const model = { a: new ModelLog(), b: new ModelLog() };
       for (const [asked, now] of history) {
