@@ -254,7 +254,7 @@ export const clusterProblems = {
     status: 503,
     title: "A node of the cluster has lost its storage",
     description:
-      "`nodes` have lost their votes, and could vote twice if they were set up again. Replace them by new members. Nothing was changed.",
+      "`nodes` have lost their votes, and could vote twice if they were set up again. Replace them by new members. If no member is left, restore a backup. Nothing was changed.",
   },
 } as const satisfies Readonly<Record<string, ProblemKind>>;
 

@@ -137,11 +137,11 @@ export class Attempts {
     await this.#world.sleep(Math.max(0, Math.min(backoffMs, this.leftMs())));
   }
 
-  /** The problem that all attempts result in. */
-  problem(): Problem {
+  /** The problem that all attempts result in. `known` says more than the last failure. */
+  problem(known?: Problem): Problem {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
     if (this.#limit !== undefined) return limitReached(this.#limit);
-    return failureProblem(this.#last, this.#cluster);
+    return known ?? failureProblem(this.#last, this.#cluster);
   }
 
   /** Milliseconds until the deadline; negative after it. */

@@ -1,5 +1,6 @@
 import { within } from "../http/body.ts";
 import { Problem } from "../http/problem.ts";
+import { MAIN } from "../http/scope.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import {
   bootstrapIdentity,
@@ -23,11 +24,16 @@ import type { Nodes } from "./world.ts";
  * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
  * first, so if two callers name different regions, one fails. It also fixes the number of groups, so the other groups come
  * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems `cluster-exists`, `node-lost` and
- * `cluster-incomplete`.
+ * `cluster-incomplete`. `isListed`: the catalogue has the cluster, so its bootstrap was completed before.
  */
-export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<SetUp> {
+export async function bootstrap(
+  nodes: Nodes,
+  cluster: Cluster,
+  timeoutMs: number,
+  isListed = false,
+): Promise<SetUp> {
   const incomplete = `Not all nodes of the cluster ${cluster.name} could be reached. Send the same request again.`;
-  return reachingAll(timeoutMs, setUpAll(nodes, cluster, timeoutMs), incomplete);
+  return reachingAll(timeoutMs, setUpAll(nodes, cluster, timeoutMs, isListed), incomplete);
 }
 
 /** Whether a bootstrap did anything, and how many groups the cluster has. That may differ from the wish. */
@@ -36,14 +42,19 @@ interface SetUp {
   readonly groups: number;
 }
 
-async function setUpAll(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<SetUp> {
+async function setUpAll(
+  nodes: Nodes,
+  cluster: Cluster,
+  timeoutMs: number,
+  isListed: boolean,
+): Promise<SetUp> {
   // A group that was split off is only ever born. Empty nodes under its name would serve its slots without its logs.
   if (!groupsOf(cluster).some(({ name }) => name === cluster.name))
     return { isNew: false, groups: cluster.groups };
-  const first = await setUp(nodes, cluster, timeoutMs);
+  const first = await setUp(nodes, cluster, timeoutMs, isListed);
   // A later group is set up alone if an earlier bootstrap did not come to it.
   const others = clusterNameOf(cluster.name) === cluster.name ? groupsOf(cluster, first.groups).slice(1) : [];
-  const results = await Promise.all(others.map((group) => setUp(nodes, group, timeoutMs)));
+  const results = await Promise.all(others.map((group) => setUp(nodes, group, timeoutMs, isListed)));
   return { ...first, isNew: [first, ...results].some(({ isNew }) => isNew) };
 }
 
@@ -58,7 +69,7 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
   }
 }
 
-async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<SetUp> {
+async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number, isListed: boolean): Promise<SetUp> {
   const seen = await survey(nodes, wish.members, timeoutMs);
   const groups = groupsSeen(seen) ?? wish.groups;
   const cluster = { ...wish, groups };
@@ -67,13 +78,17 @@ async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<Se
   if (error !== undefined) throw error;
   const other = seen.statuses.find(({ identity }) => String(identity.regions) !== String(cluster.regions));
   if (other) throw clusterExists(cluster.name, other.identity);
-  await assertNoneLost(nodes, cluster, present, seen);
+  const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
+  const hasStarted = isListed || seen.statuses.some(({ phase }) => phase === "started");
+  if (empty.length > 0 && (hasStarted || (await askWitness(nodes, cluster, false))))
+    await assertNoneLost(nodes, cluster, empty);
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => isStarted(seen, id));
   if (isOver) return { isNew: false, groups };
   const [first, ...others] = cluster.members;
   if (first !== undefined) await prepare(nodes, cluster, first);
   await Promise.all(others.map((member) => prepare(nodes, cluster, member)));
+  await askWitness(nodes, cluster, true);
   await Promise.all(cluster.members.map((member) => startPrepared(nodes, member)));
   return { isNew: true, groups };
 }
@@ -87,25 +102,46 @@ function isStarted({ found }: Survey, id: NodeId): boolean {
   return typeof answer === "object" && answer.phase === "started";
 }
 
-/**
- * Throws the problem `node-lost` if a member has lost its storage. Once a node has started, all were prepared, so a node that
- * knows nothing has lost its votes. Such a node is asked again, because another caller may have set it up meanwhile. Removed
- * nodes may lose anything.
- */
-async function assertNoneLost(
+/** As `Nodes.witness`. Only the groups of `main` have one. For another cluster the catalogue is the witness. */
+async function askWitness(
   nodes: Nodes,
-  cluster: Cluster,
-  present: readonly NodeAddress[],
-  { found, statuses }: Survey,
-): Promise<void> {
-  if (!statuses.some(({ phase }) => phase === "started")) return;
-  const suspects = present.filter(({ id }) => found.get(id) === "absent");
-  const again = await Promise.all(suspects.map((member) => nodes.status(member)));
-  const lost = suspects.filter((_, at) => again[at] === null).map((member) => member.id);
+  { name, members: [first] }: Cluster,
+  isPrepared: boolean,
+): Promise<boolean> {
+  return first !== undefined && clusterNameOf(name) === MAIN && nodes.witness(first, isPrepared);
+}
+
+/** Whether a group whose nodes were all empty has lost its storage, and is not just new. False also if that can't be found out now. */
+export async function isLost(nodes: Nodes, group: Cluster, timeoutMs: number): Promise<boolean> {
+  // No Worker knows any other group before its nodes are set up.
+  if (clusterNameOf(group.name) !== MAIN || group.isSplitOff) return true;
+  const ask = async (): Promise<void> => {
+    if (await askWitness(nodes, group, false)) await assertNoneLost(nodes, group, group.members);
+  };
+  try {
+    await reachingAll(timeoutMs, ask(), "");
+    return false;
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error;
+    return error.kind === "node-lost";
+  }
+}
+
+/**
+ * Throws the problem `node-lost` for members that were `empty`, although all nodes of their group have been prepared. Such a node
+ * has lost its votes. It is asked again, because another caller may have set it up meanwhile.
+ */
+async function assertNoneLost(nodes: Nodes, { name }: Cluster, empty: readonly NodeAddress[]): Promise<void> {
+  const again = await Promise.all(empty.map((member) => nodes.status(member)));
+  const lost = empty.filter((_, at) => again[at] === null).map((member) => member.id);
   if (lost.length === 0) return;
-  const detail = `The cluster ${cluster.name} runs, but its nodes ${lost.join(", ")} have lost their storage.`;
+  const detail = `The cluster ${name} was set up before, but its nodes ${lost.join(", ")} have lost their storage.`;
   throw new Problem("node-lost", detail, { members: { nodes: lost } });
 }
+
+/** The nodes that have lost their storage, if a problem is `node-lost`. */
+export const lostIn = (error: unknown): readonly unknown[] =>
+  error instanceof Problem && error.kind === "node-lost" ? [error.options.members?.nodes].flat() : [];
 
 async function prepare(nodes: Nodes, cluster: Cluster, member: NodeAddress): Promise<void> {
   const identity = bootstrapIdentity(cluster.name, member.id, cluster.regions);
@@ -126,7 +162,7 @@ const signTimeoutMs = 1_000;
 
 /**
  * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
- * them. If all of them had lost their storage, the Worker would mistake the cluster for a new one. So first nodes that were
+ * them. If all of them had lost their storage, the Worker would not find the cluster. So first nodes that were
  * removed and have lost their storage are set up again. They stay silent, and only name the members. A sign is never a
  * member, so it is safe in a group that was split off too.
  */

@@ -30,17 +30,18 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
 
 /** The highest number that a node of this group ever had. Throws the problem `cluster-incomplete`. */
 async function lastIdIn(api: Api, call: Call, group: Cluster): Promise<number> {
-  const { statuses, limit } = await survey(
+  const { statuses, errors, limit } = await survey(
     call.nodes,
     api.roster.present(group).members,
     leftMs({ api, call }) / 2,
   );
-  if (statuses.length === 0)
+  if (statuses.length === 0 && errors.size > 0)
     throw withLimit(
       new Problem("cluster-incomplete", `No node of the cluster ${group.name} answers.`),
       limit,
     );
-  return Math.max(...statuses.map(({ configuration }) => configuration.nextId - 1));
+  // A group that has lost all of its storage must not keep its cluster from being deleted.
+  return Math.max(group.members.length, ...statuses.map(({ configuration }) => configuration.nextId - 1));
 }
 
 /**

@@ -7,7 +7,7 @@ import type { Command } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Page } from "../transport/protocol.ts";
 import { clusterDeleted } from "./attempts.ts";
-import { reachingAll } from "./bootstrap.ts";
+import { lostIn, reachingAll, statusOf } from "./bootstrap.ts";
 import { type Cluster, clusterOf, inIdentity, mainCluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import type { Call } from "./world.ts";
@@ -20,6 +20,9 @@ const strangersMs = 60_000;
 
 /** How long the check of a changed jurisdiction may take, ms. */
 const checkMs = 5_000;
+
+/** How long a node may take to say what its cluster is, ms. */
+const nodeMs = 2_000;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -68,10 +71,30 @@ export class Directory {
     const known = this.#known.get(name);
     // A deletion may have been undone, so a deleted cluster is looked up again. If any other known cluster was deleted meanwhile,
     // its nodes say so.
-    const listed = known?.eraseAt === null ? known : await this.find(call, name);
+    const listed =
+      known?.eraseAt === null
+        ? known
+        : await this.find(call, name).catch((error) => this.#withoutMain(call, name, error));
     if (listed === null) throw clusterNotFound(name);
     if (listed.eraseAt !== null) throw clusterDeleted(name);
     return listed.cluster;
+  }
+
+  /**
+   * Finds a cluster through its own nodes, if the catalogue is lost for good: else its records would be out of reach too. A deleted
+   * node does not answer. Throws `error`, which is why the catalogue can't be read, in all other cases.
+   */
+  async #withoutMain({ nodes }: Call, name: string, error: unknown): Promise<Listed> {
+    if (!(error instanceof Problem) || lostIn(error.cause).length === 0) throw error;
+    // One after the other, because a call creates an object, and this one knows no region.
+    for (const id of [1, 2, 3]) {
+      const found = await statusOf(nodes, { cluster: name, id, region: "" }, nodeMs);
+      if (typeof found === "string") continue;
+      const listed = { ...unlisted, cluster: clusterOf(name, found.identity.regions, found.identity.groups) };
+      this.#known.set(name, listed);
+      return listed;
+    }
+    throw error;
   }
 
   /**

@@ -2,6 +2,7 @@ import type { Env } from "../http/env.ts";
 import {
   abortNode,
   askNode,
+  askWitness,
   linkTo,
   nodeStatus,
   openSocket,
@@ -32,6 +33,7 @@ export function objectNodes(env: NodesEnv): Nodes {
       return prepareNode(namespace, address, identity);
     },
     start: (address) => startNode(namespace, address),
+    witness: (address, isPrepared) => askWitness(namespace, address, isPrepared),
     tellDeletion: (address, deletion) => tellDeletion(namespace, address, deletion),
     socket: (address, opening, timeoutMs) => openSocket(namespace, address, opening, timeoutMs),
     abort: (address) => abortNode(namespace, address),

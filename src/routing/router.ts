@@ -23,7 +23,7 @@ import type {
 } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { Attempts, canRepeat, failureProblem } from "./attempts.ts";
-import { bootstrap } from "./bootstrap.ts";
+import { bootstrap, lostIn } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
@@ -160,6 +160,8 @@ export class Router {
       await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs());
     } catch (error) {
       if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
+      const isAllLost = this.#roster.present(cluster).members.every(({ id }) => lostIn(error).includes(id));
+      if (isAllLost) throw attempts.problem(new Problem("no-leader", error.message, { cause: error }));
       const { cause } = error;
       if (!(cause instanceof TransportError) || cause.limit === undefined) return;
       attempts.note("account-limit", cause.limit);

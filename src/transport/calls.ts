@@ -24,6 +24,7 @@ export const paths = {
   status: "/status",
   prepare: "/prepare",
   start: "/start",
+  witness: "/witness",
   jurisdiction: "/jurisdiction",
   deletion: "/deletion",
   abort: "/abort",
@@ -151,6 +152,18 @@ export async function prepareNode(
 /** Starts a prepared node. False if it was never prepared. Throws `TransportError`. */
 export async function startNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<boolean> {
   return control(nodes, address, paths.start);
+}
+
+/**
+ * Asks the witness of a node's group whether all nodes of its bootstrap were prepared (decision 3). With `isPrepared`, the witness
+ * first stores that they were. It has the number 0, and lives in this node's region. Throws `TransportError`.
+ */
+export function askWitness(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  isPrepared: boolean,
+): Promise<boolean> {
+  return control(nodes, { ...address, id: 0 }, paths.witness, { isPrepared });
 }
 
 /**

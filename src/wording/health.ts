@@ -174,6 +174,11 @@ function silentMajority(
 }
 
 function stopped({ configuration, leader, members }: Group): Health | null {
+  if (configuration === null && members.length > 0 && members.every(hasLostStorage))
+    return {
+      level: "down",
+      text: "All nodes have lost their storage, so waiting does not help. Restore a backup: see `timberline restore --help`.",
+    };
   if (configuration === null)
     return {
       level: "down",

@@ -93,6 +93,7 @@ export class FakeNodes implements Nodes {
   readonly membership = new FakeMembership();
   /** Nodes that sleep, as `cluster/id`. */
   readonly asleep = new Set<string>();
+  readonly #witnessed = new Set<string>();
   readonly #nodes = new Map<string, FakeNode>();
   readonly #logs = new Map<string, Storage>();
 
@@ -161,6 +162,12 @@ export class FakeNodes implements Nodes {
     node.phase = "started";
     if (!this.leaders.has(address.cluster)) this.leaders.set(address.cluster, 1);
     return true;
+  }
+
+  async witness(address: NodeAddress, isPrepared: boolean): Promise<boolean> {
+    if (this.down.has(`${address.cluster}/0`)) throw new TransportError("down");
+    if (isPrepared) this.#witnessed.add(address.cluster);
+    return this.#witnessed.has(address.cluster);
   }
 
   async tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null> {

@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import { lockDataDirectory } from "../../src/local/data-lock.ts";
 import { type Ended, entry, Run } from "../cli/program.ts";
@@ -96,19 +97,40 @@ describe("npm start", () => {
     expect(locked.nodes).toBe(5);
   });
 
-  test("waits while most nodes are lost, so that the cluster can be recovered", async () => {
-    const data = join(directory, "lost");
+  /** Starts a cluster again after some of its three nodes have lost their storage. */
+  async function startAfterLoss(lost: number) {
+    const data = join(directory, `lost-${lost}`);
     const first = start("--data", data);
     await untilSaid(first, /^Ready at /m);
     await terminate(first);
     const objects = join(data, "do", "timberline-TimberlineNode");
-    const databases = readdirSync(objects).filter((name) => /^[0-9a-f]{64}\.sqlite$/.test(name));
+    const databases = globSync(join(objects, `${"?".repeat(64)}.sqlite`)).filter((path) => {
+      using database = new DatabaseSync(path);
+      // The witness is an object too, but has no entries.
+      return database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'entries'").get() !== undefined;
+    });
     expect(databases).toHaveLength(3);
-    for (const database of databases.slice(1))
-      for (const ending of ["", "-wal", "-shm"]) rmSync(join(objects, database + ending), { force: true });
-
+    for (const path of databases.slice(0, lost))
+      for (const ending of ["", "-wal", "-shm"]) rmSync(path + ending, { force: true });
     const server = start("--data", data);
-    const url = await untilSaid(server, /^There is no leader yet\..* --url (\S+)` says why/m);
+    return { server, url: await untilSaid(server, /^There is no leader yet\..* --url (\S+)` says why/m) };
+  }
+
+  test("does not begin again empty if all nodes are lost", async () => {
+    const { server, url } = await startAfterLoss(3);
+    const refused = await fetch(`${url}/v1/logs/a`, { method: "PUT" });
+    expect(await refused.json()).toMatchObject({
+      status: 503,
+      detail: expect.stringContaining("lost their storage"),
+    });
+    expect((await run(directory, "status", "--url", url).ended).stdout).toContain(
+      "All nodes have lost their storage",
+    );
+    await terminate(server);
+  });
+
+  test("waits while most nodes are lost, so that the cluster can be recovered", async () => {
+    const { server, url } = await startAfterLoss(2);
     const append = run(directory, "append", "lost", entry, "--url", url);
     const [, said] = await append.until("stderr", /^(.*)\n/);
     expect(said).toMatch(/^Only 1 of 3 nodes answers, .* Trying again\.$/);

@@ -20,7 +20,7 @@ interface Event {
 }
 
 /** The nodes of a `Fleet`, as a Worker reaches them. They split and recover as the deployed ones do. */
-export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare"> {
+export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "start" | "witness"> {
   readonly fleet: Fleet;
   /** Nodes ("main/2") that nothing reaches. */
   readonly down = new Set<string>();
@@ -66,6 +66,15 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare"> {
 
   async prepare(...[to, identity]: Parameters<Nodes["prepare"]>): Promise<boolean> {
     return this.#reach(to).prepare(identity);
+  }
+
+  async start(to: NodeAddress): Promise<boolean> {
+    return this.#reach(to).start();
+  }
+
+  /** A fleet begins with `main` set up. */
+  async witness(): Promise<boolean> {
+    return true;
   }
 
   /** Splits a group, and waits until the step `split` is in the log of its leader. */

@@ -109,7 +109,7 @@ async function put(
   const wish = clusterOf(name, regions, asked.groups ?? there?.groups);
   // The variable `GROUPS` may have changed since the bootstrap of `main`, so only its nodes know the number.
   if (there !== null) assertSame(name === MAIN ? { ...there, groups: wish.groups } : there, wish);
-  const { isNew, groups } = await bootstrap(call.nodes, wish, call.deadline - world.now());
+  const { isNew, groups } = await bootstrap(call.nodes, wish, call.deadline - world.now(), listed !== null);
   const cluster = { ...wish, groups };
   if (asked.groups !== undefined) assertSame(cluster, wish);
   if (there === null) assertSame((await directory.put(call, { ...unlisted, cluster })).cluster, cluster);

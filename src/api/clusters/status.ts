@@ -4,7 +4,7 @@ import * as z from "../../http/zod.ts";
 import { groupIdOf } from "../../log/slot.ts";
 import { partOf } from "../../raft/configuration.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
-import { membersFound, type Survey } from "../../routing/bootstrap.ts";
+import { isLost, membersFound, type Survey } from "../../routing/bootstrap.ts";
 import { deliverersOf, jurisdictionOf } from "../../routing/jurisdiction.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
@@ -35,7 +35,7 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
   const limit = surveyed.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
   // Deleted nodes refuse to answer, and this isolate may not know of the deletion.
   if (statuses.length === 0 && limit === undefined) await api.directory.confirm(call, cluster.name);
-  assertBootstrapped(surveyed);
+  await assertBootstrapped(at, surveyed);
   const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
   const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
@@ -96,10 +96,15 @@ function summaryOf(surveyed: Surveyed): GroupOutput {
   return { id: groupIdOf(surveyed.group.name), ...others, members: brief };
 }
 
-/** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster. */
-export function assertBootstrapped(surveyed: readonly [Surveyed, ...Surveyed[]]): void {
-  if (surveyed.every(({ seen }) => [...seen.found.values()].every((answer) => answer === "absent")))
-    throw new Problem("cluster-not-found", `The cluster ${surveyed[0].group.name} is not bootstrapped yet.`);
+/** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
+export async function assertBootstrapped(
+  at: Visit,
+  surveyed: readonly [Surveyed, ...Surveyed[]],
+): Promise<void> {
+  if (surveyed.some(({ seen }) => [...seen.found.values()].some((answer) => answer !== "absent"))) return;
+  const [{ group }] = surveyed;
+  if (!(await isLost(at.call.nodes, group, leftMs(at))))
+    throw new Problem("cluster-not-found", `The cluster ${group.name} is not bootstrapped yet.`);
 }
 
 /** The state of each member. */

@@ -62,7 +62,7 @@ export const metrics = route({
     const at = await visit();
     const { cluster } = at;
     const surveyed = await surveyGroups(at);
-    assertBootstrapped(surveyed);
+    await assertBootstrapped(at, surveyed);
     const nodes = nodesText(cluster, surveyed) + groupsText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates `main` if it does not exist.

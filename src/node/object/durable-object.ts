@@ -42,6 +42,9 @@ const stoppedByLimit = new Set<string>();
 /** The key of the mark in an object that stands for a cluster in a jurisdiction: see decision 28. */
 const JURISDICTION = "jurisdiction";
 
+/** The key of the only value in the witness of a group: see decision 3. */
+const PREPARED = "prepared";
+
 export interface NodeEnv extends Partial<NodeVars> {
   readonly NODES: DurableObjectNamespace;
   readonly DELIVERERS: DurableObjectNamespace;
@@ -189,6 +192,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
         return this.#prepare(await request.json<Identity>());
       case paths.start:
         return Response.json(this.#run(() => this.#node.start()));
+      case paths.witness:
+        return Response.json(this.#witness((await request.json<{ isPrepared: boolean }>()).isPrepared));
       case paths.jurisdiction:
         return Response.json(this.#jurisdiction((await request.json<{ mark: string | null }>()).mark));
       case paths.socket:
@@ -274,6 +279,13 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       return new Response(null, { status: 400 });
     if (this.ctx.storage.kv.get(JURISDICTION) !== undefined) return Response.json(false);
     return Response.json(this.#run(() => this.#node.prepare(sent)));
+  }
+
+  /** See `askWitness`. */
+  #witness(isPrepared: boolean): boolean {
+    const { kv } = this.ctx.storage;
+    if (isPrepared) kv.put(PREPARED, true);
+    return kv.get(PREPARED) !== undefined;
   }
 
   /** See `jurisdictionAt`. The first mark stays. */

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { newestFormat } from "../../../src/raft/format.ts";
 import { toIndex } from "../../../src/raft/types.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../src/transport/time.ts";
+import { TransportError } from "../../../src/transport/transport-error.ts";
 import { withDeliverers } from "../../streams/subscriptions/deliverers.ts";
 import { Harness, problem } from "../harness.ts";
 
@@ -181,6 +182,84 @@ describe("main", () => {
       expect(await api.send("GET", "/v1/logs")).toMatchObject(problem(500, "misconfigured"));
     },
   );
+});
+
+describe("a group whose nodes have all lost their storage", () => {
+  const wipe = (group: string): void => {
+    for (const id of [1, 2, 3]) api.nodes.loseStorage(`${group}/${id}`);
+  };
+  const states = async (path: string) =>
+    (await api.sibling().send("GET", path)).json.members.map(({ state }: { state: string }) => state);
+
+  test.each([
+    ["main", "main", "0"],
+    ["main", "main~8", "8"],
+    ["one", "one", "0"],
+    ["one", "one~8", "8"],
+  ])("is not set up again in %s: %s", async (cluster, group, id) => {
+    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+    await api.sendJson("PUT", `/v1/clusters/${cluster}`, { groups: 2 });
+    wipe(group);
+    for (const isolate of [api, api.sibling()]) {
+      expect(await isolate.send("GET", `/v1/clusters/${cluster}/logs`)).toMatchObject(
+        problem(503, "no-leader"),
+      );
+      expect(await isolate.send("PUT", `/v1/clusters/${cluster}`)).toMatchObject(
+        problem(503, "node-lost", { nodes: [1, 2, 3] }),
+      );
+    }
+    expect(await states(`/v1/clusters/${cluster}?group=${id}`)).toEqual(Array(3).fill("absent"));
+  });
+
+  test("is not set up again while its witness is silent", async () => {
+    await put("main");
+    wipe("main");
+    api.nodes.down.add("main/0");
+    expect(await api.send("PUT", "/v1/logs/a")).toMatchObject(problem(503, "no-leader"));
+    expect(await put("main")).toMatchObject(problem(503, "cluster-incomplete"));
+    expect(await api.nodes.status({ cluster: "main", id: 1, region: "" })).toBeNull();
+  });
+
+  test("has a witness before any node starts", async () => {
+    const start = vi.spyOn(api.nodes, "start");
+    vi.spyOn(api.nodes, "witness")
+      .mockResolvedValueOnce(false)
+      .mockRejectedValueOnce(new TransportError("lost"));
+    expect(await put("main")).toMatchObject(problem(503, "cluster-incomplete"));
+    expect(start).not.toHaveBeenCalled();
+    expect(await put("main")).toMatchObject({ status: 201 });
+  });
+
+  test("is not one that another caller has set up during the look at its status", async () => {
+    await put("main");
+    vi.spyOn(api.nodes, "status")
+      .mockResolvedValueOnce(null)
+      .mockResolvedValueOnce(null)
+      .mockResolvedValueOnce(null);
+    expect(await api.send("GET", "/v1/clusters/main")).toMatchObject(problem(404, "cluster-not-found"));
+  });
+
+  test("takes the catalogue with it, but no other cluster", async () => {
+    await api.sendJson("PUT", "/v1/clusters/one", { groups: 2 });
+    await api.send("PUT", "/v1/clusters/one/logs/a");
+    wipe("main");
+    api.nodes.loseStorage("one/1");
+    api.nodes.leaders.set("one", 2);
+    const fresh = api.sibling();
+    expect((await fresh.send("GET", "/v1/clusters/one/logs")).json.logs).toMatchObject([{ name: "a" }]);
+    expect((await fresh.send("GET", "/v1/clusters/one")).json.groups).toHaveLength(2);
+    const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
+    expect(await fresh.send("GET", "/v1/clusters/two/logs")).toMatchObject(lost);
+    expect(await fresh.send("PUT", "/v1/clusters/two")).toMatchObject(lost);
+  });
+
+  test("is not a `main` that only has no leader: then no object of an unknown cluster is touched", async () => {
+    await put("main");
+    for (const id of [1, 2]) api.nodes.loseStorage(`main/${id}`);
+    api.nodes.leaders.set("main", null);
+    expect(await api.send("GET", "/v1/clusters/two/logs")).toMatchObject(problem(503, "no-leader"));
+    expect(of("two")).toEqual([]);
+  });
 });
 
 describe("the status of a cluster", () => {

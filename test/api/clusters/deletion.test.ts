@@ -66,6 +66,12 @@ describe("a deleted cluster", () => {
     expect(delivered).toEqual(["/settle", "/forget", "/settle", "/news"]);
   });
 
+  test("may have lost all of its storage before", async () => {
+    for (const id of [1, 2, 3]) api.nodes.loseStorage(`eu/${id}`);
+    expect(await remove()).toMatchObject({ status: 200 });
+    expect(deletions()).toMatchObject(Array(3).fill({ eraseAt: api.now + weekMs }));
+  });
+
   test("can be deleted again", async () => {
     for (let i = 0; i < 2; i += 1) {
       expect(await remove()).toMatchObject({ status: 200 });
