@@ -40,6 +40,10 @@ interface Contact {
   movedAt: number;
 }
 
+function unknownContact(id: NodeId, now: number): Contact {
+  return { id, isCalling: false, readyAt: Number.NEGATIVE_INFINITY, upTo: 0, movedAt: now };
+}
+
 /**
  * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new group, and at last deletes the logs
  * of the other group. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
@@ -51,6 +55,8 @@ export class Splitter {
   /** The term, the split and the step that the fields below are for. */
   #task = "";
   #contacts: readonly Contact[] = [];
+  /** The members that the new group has added since its birth, as far as answers have named them. */
+  #added: Contact[] = [];
   #beganAt = 0;
   /** The last name that the clearing has looked at, and the entry that its next step waits for. */
   #clearedTo: string | null = null;
@@ -174,7 +180,7 @@ export class Splitter {
     if (split === splits.own && this.#inquiry.end === "cancelled") this.#write(split.at, "cancelled");
     else if (split !== this.#open) this.#clear(split, role);
     else if (!this.#advance(split, role) && (isAlarm || isNew))
-      for (const contact of this.#contacts) this.#call(split, contact);
+      for (const contact of this.#toCall(split)) this.#call(split, contact);
   }
 
   #taskOf(split: Split): string {
@@ -185,9 +191,9 @@ export class Splitter {
   #begin(split: Split): boolean {
     if (this.#task === this.#taskOf(split)) return false;
     const now = this.#parts.now();
-    const unknown = { isCalling: false, readyAt: Number.NEGATIVE_INFINITY, upTo: 0, movedAt: now };
     this.#task = this.#taskOf(split);
-    this.#contacts = split.regions.map((_, at) => ({ id: at + 1, ...unknown }));
+    this.#contacts = split.regions.map((_, at) => unknownContact(at + 1, now));
+    this.#added = [];
     this.#beganAt = now;
     this.#clearedTo = null;
     this.#clearedIndex = 0;
@@ -248,8 +254,27 @@ export class Splitter {
 
   /** Whether a node needs no more rows: it is born, or its group has replaced it. */
   #isFounded({ id, answer }: Contact): boolean {
-    const isReplaced = this.#contacts.some((other) => other.answer?.members?.includes(id) === false);
+    const isReplaced = this.#members.some((members) => !members.includes(id));
     return isReplaced || answer?.state === "born";
+  }
+
+  /** The members of the new group, by each node that has named them in its last answer. */
+  get #members(): readonly (readonly NodeId[])[] {
+    return [...this.#contacts, ...this.#added].flatMap(({ answer }) =>
+      answer?.members ? [answer.members] : [],
+    );
+  }
+
+  /**
+   * The nodes to call. A removed node knows only the members up to its removal, so maybe only an added one knows that a first node was
+   * replaced. Only a call before the step `split` founds a node, so added ones are called only after it.
+   */
+  #toCall({ steps, regions }: Split): readonly Contact[] {
+    if (steps.split === NEVER) return this.#contacts;
+    for (const id of this.#members.flat())
+      if (id > regions.length && !this.#added.some((one) => one.id === id))
+        this.#added.push(unknownContact(id, this.#parts.now()));
+    return [...this.#contacts, ...this.#added];
   }
 
   #call(split: Split, contact: Contact): void {

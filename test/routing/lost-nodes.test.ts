@@ -1,0 +1,60 @@
+import { beforeEach, expect, test, vi } from "vitest";
+import { type Harness, problem } from "../api/harness.ts";
+import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+
+const [low = ""] = namesIn(0);
+const [high = ""] = namesIn(3);
+
+let nodes: FleetNodes;
+let api: Harness;
+
+async function replace(group: string, id: number): Promise<void> {
+  const change = { add: [{ region: "eeur" }], remove: [id] };
+  expect((await api.sendJson("POST", `/v1/clusters/main/members?group=${group}`, change)).status).toBe(202);
+  nodes.fleet.pass(3_000);
+}
+
+function wipe(group: string): void {
+  for (const id of [1, 2, 3]) nodes.fleet.wipe(`${group}/${id}`);
+}
+
+beforeEach(async () => {
+  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
+  nodes = new FleetNodes();
+  api = nodes.isolate();
+  for (const name of [low, high]) await api.send("PUT", `/v1/logs/${name}`);
+});
+
+test("a group that has split and then lost all storage does not take its old slots back", async () => {
+  nodes.split();
+  await api.appendRecords(high, { data: "kept" });
+  wipe("main");
+  const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
+  expect(await api.send("PUT", `/v1/logs/${low}`)).toMatchObject(lost);
+  expect(await nodes.isolate().send("PUT", `/v1/logs/${high}`)).toMatchObject(lost);
+  expect(nodes.fleet.node("main/1").status()).toBeNull();
+  expect((await api.read(high)).json.records).toMatchObject([{ data: "kept" }]);
+});
+
+test("a group whose first nodes were replaced and then lost their storage gets no twin, and serves those who know it", async () => {
+  for (const id of [1, 2, 3]) await replace("0", id);
+  await api.appendRecords(low, { data: "kept" });
+  wipe("main");
+  nodes.fleet.wipe("main/4");
+  expect(await nodes.isolate().send("PUT", `/v1/logs/${low}`)).toMatchObject(problem(503, "no-leader"));
+  expect((await api.read(low)).json.records).toMatchObject([{ data: "kept" }]);
+  expect(nodes.fleet.node("main/1").status()).toBeNull();
+});
+
+test("a split ends if only an added node knows that a lost new node was replaced", async () => {
+  nodes.beginSplit();
+  nodes.fleet.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
+  nodes.fleet.pass(1_000);
+  for (const id of [1, 2]) await replace("8", id);
+  nodes.fleet.passes = () => true;
+  nodes.fleet.wipe("main~8/3");
+  nodes.fleet.pass(3_000);
+  expect(nodes.stepAt("main/1")).toBe("founding");
+  await replace("8", 3);
+  expect(nodes.stepAt("main/1")).toBeUndefined();
+});
