@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { ALIASES_LOG } from "../../src/log/limits.ts";
 import { pack } from "../../src/log/packed.ts";
 import { slotOf } from "../../src/log/slot.ts";
@@ -6,42 +6,33 @@ import { createCommand } from "../../src/log/state.ts";
 import type { SplitStatus, Status } from "../../src/transport/status.ts";
 import { type Harness, problem } from "../api/harness.ts";
 import { described, isBorn, newNodes } from "../node/splitting.ts";
-import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
+import { isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
+import {
+  api,
+  beginScene,
+  body,
+  dataOf,
+  fork,
+  high,
+  low,
+  middle,
+  nodes,
+  otherHigh,
+  otherLow,
+  producer,
+  put,
+  recover,
+  upper,
+  useIsolate,
+} from "./split-scene.ts";
 
-const [low = "", otherLow = ""] = namesIn(0);
-const [middle = ""] = namesIn(1);
-const [upper = ""] = namesIn(2);
-const [high = "", otherHigh = ""] = namesIn(3);
-const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
-const body = JSON.stringify({ records: [{ data: "once" }] });
-
-let nodes: FleetNodes;
-let api: Harness;
-
-const put = (name: string) => api.send("PUT", `/v1/logs/${name}`);
-const fork = (name: string, source: string) => api.sendJson("PUT", `/v1/logs/${name}`, { fork: { source } });
-const dataOf = async (name: string) =>
-  (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
 const beginRestore = (name: string) => {
   const step = { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
   const body = new Uint8Array(pack([{ kind: "restore", name, from: "file", step }]));
   return api.send("POST", "/v1/clusters/main/restore", { body });
 };
-const recover = (group = "0") =>
-  api.sendJson("POST", `/v1/clusters/main/members/3/recover?group=${group}`, {
-    lost: [1, 2],
-    accept_data_loss: true,
-  });
 
-beforeEach(async () => {
-  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  nodes = new FleetNodes();
-  api = nodes.isolate();
-  for (const name of [low, high]) {
-    await put(name);
-    await api.appendRecords(name, { data: name });
-  }
-});
+beforeEach(beginScene);
 
 describe("a fork", () => {
   const isAlias = isCommand("document");
@@ -124,13 +115,13 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     await api.appendRecords(otherLow, { data: "own" });
     nodes.down.add("main/1").add("main/2").delete("main/3");
     nodes.loseMajority();
-    api = nodes.isolate();
+    useIsolate();
   });
 
   test("is found again, even if its source is deleted", async () => {
     await api.read(high);
     expect((await api.send("DELETE", `/v1/logs/${high}`)).status).toBe(204);
-    api = nodes.isolate();
+    useIsolate();
     expect((await recover()).status).toBe(200);
     expect(await dataOf(otherLow)).toEqual([high, "own"]);
     const aliases = { kind: "documents", name: ALIASES_LOG, prefix: "", after: null, limit: 9 } as const;
@@ -145,7 +136,7 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     async (_, make) => {
       expect((await maker.send("DELETE", `/v1/logs/${otherLow}`)).status).toBe(204);
       expect((await recover()).status).toBe(200);
-      api = maker;
+      useIsolate(maker);
       expect((await make(otherLow)).status).toBeLessThan(300);
       expect((await nodes.isolate().send("GET", `/v1/logs/${otherLow}`)).status).toBe(200);
     },
@@ -189,7 +180,7 @@ describe("if the survivor of the old group knows only the plan, a recovery", () 
     await api.appendRecords(otherLow, { data: "own" });
     nodes.fleet.pass(20);
     nodes.down.add("main/1").add("main/2").delete("main/3");
-    api = nodes.isolate();
+    useIsolate();
   });
 
   test("finds the forks in the new group", async () => {
@@ -216,7 +207,7 @@ describe("if the survivor of the old group knows only the plan, a recovery", () 
     for (const group of ["main~8", "main"]) nodes.loseMajority(group);
     expect((await recover()).status).toBe(200);
     expect(nodes.stepAt("main/3")).toBe("in-doubt");
-    api = nodes.isolate();
+    useIsolate();
     expect((await recover("8")).json).toMatchObject({ configuration: { voters: [3] } });
     nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
     expect(await dataOf(otherLow)).toEqual([high, "own"]);

@@ -2,26 +2,22 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
 import { damage, grow, newNodes } from "../node/splitting.ts";
-import { FleetNodes, isCommand, isQuery, namesIn } from "./fleet-nodes.ts";
-
-const [low = "", otherLow = ""] = namesIn(0);
-const [middle = ""] = namesIn(1);
-const [high = ""] = namesIn(3);
-const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
-const body = JSON.stringify({ records: [{ data: "once" }] });
-
-let nodes: FleetNodes;
-let api: Harness;
-
-const put = (name: string) => api.send("PUT", `/v1/logs/${name}`);
-const fork = (name: string, source: string) => api.sendJson("PUT", `/v1/logs/${name}`, { fork: { source } });
-const dataOf = async (name: string) =>
-  (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
-const recover = (group = "0") =>
-  api.sendJson("POST", `/v1/clusters/main/members/3/recover?group=${group}`, {
-    lost: [1, 2],
-    accept_data_loss: true,
-  });
+import { isCommand, isQuery } from "./fleet-nodes.ts";
+import {
+  api,
+  beginScene,
+  body,
+  dataOf,
+  fork,
+  high,
+  low,
+  middle,
+  nodes,
+  otherLow,
+  producer,
+  recover,
+  useIsolate,
+} from "./split-scene.ts";
 
 /** The first group splits, and another request of the same isolate learns of it. */
 async function splitInSight(): Promise<void> {
@@ -29,15 +25,7 @@ async function splitInSight(): Promise<void> {
   await api.read(low);
 }
 
-beforeEach(async () => {
-  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  nodes = new FleetNodes();
-  api = nodes.isolate();
-  for (const name of [low, high]) {
-    await put(name);
-    await api.appendRecords(name, { data: name });
-  }
-});
+beforeEach(beginScene);
 
 describe("a request that meets a split", () => {
   test("finds its log and a fork of it through a chain of groups", async () => {
@@ -105,7 +93,7 @@ describe("while a split is in doubt, and the Worker knows only one group", () =>
     nodes.fleet.pass(100);
     nodes.down.add("main/1").add("main/2").delete("main/3");
     nodes.loseMajority();
-    api = nodes.isolate();
+    useIsolate();
     await recover();
     expect(nodes.stepAt("main/3")).toBe("in-doubt");
   });
@@ -189,7 +177,7 @@ test("a forced recovery at a node with a damaged step says that nothing happened
   nodes.loseMajority();
   nodes.fleet.passes = () => false;
   damage(nodes.fleet, "main/3", "planned");
-  api = nodes.isolate();
+  useIsolate();
   expect(await recover()).toMatchObject(problem(503, "unreadable"));
   expect(nodes.fleet.node("main/3").configuration?.forced).toBeNull();
 });

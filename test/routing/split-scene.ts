@@ -1,0 +1,46 @@
+import { vi } from "vitest";
+import type { Harness } from "../api/harness.ts";
+import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+
+export const [low = "", otherLow = ""] = namesIn(0);
+export const [middle = ""] = namesIn(1);
+export const [upper = ""] = namesIn(2);
+export const [high = "", otherHigh = ""] = namesIn(3);
+export const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
+export const body = JSON.stringify({ records: [{ data: "once" }] });
+
+export let nodes: FleetNodes;
+/** The isolate that gets the requests of this file's functions. */
+export let api: Harness;
+
+/** Later requests go to this isolate, or else to a new one. */
+export function useIsolate(isolate = nodes.isolate()): void {
+  api = isolate;
+}
+
+/** Begins with one group. Its logs `low` and `high` each have their name as a record. */
+export async function beginScene(): Promise<void> {
+  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
+  nodes = new FleetNodes();
+  useIsolate();
+  for (const name of [low, high]) {
+    await put(name);
+    await api.appendRecords(name, { data: name });
+  }
+}
+
+export const put = (name: string) => api.send("PUT", `/v1/logs/${name}`);
+
+export const fork = (name: string, source: string) =>
+  api.sendJson("PUT", `/v1/logs/${name}`, { fork: { source } });
+
+/** The data of a log's records, as a new isolate reads them. */
+export const dataOf = async (name: string) =>
+  (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
+
+/** Forces node 3 of a group to go on alone. */
+export const recover = (group = "0") =>
+  api.sendJson("POST", `/v1/clusters/main/members/3/recover?group=${group}`, {
+    lost: [1, 2],
+    accept_data_loss: true,
+  });
