@@ -6,7 +6,7 @@ import { createCommand, sourceOf } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
-import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../transport/protocol.ts";
+import type { Answer, Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../transport/protocol.ts";
 import { canRepeat } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
@@ -264,8 +264,10 @@ const isProblem = (error: unknown, kind: Problem["kind"]): boolean =>
 
 const refusalIn = (outcome: Outcome): Refusal | null => (isRefused(outcome) ? outcome.refusal : null);
 
-function findsNoLog(answer: Outcome | QueryAnswer): boolean {
-  const reason = answer.kind === "result" ? answer.result.kind : refusalIn(answer)?.reason;
+/** Whether an answer says that there is no such log, or that it is deleted. */
+export function findsNoLog(answer: Outcome | Answer): boolean {
+  const reason =
+    answer.kind === "result" ? answer.result.kind : answer.kind === "refused" && answer.refusal.reason;
   return reason === "log-not-found" || reason === "log-gone";
 }
 

@@ -26,11 +26,12 @@ import {
   useIsolate,
 } from "./split-scene.ts";
 
-const beginRestore = (name: string) => {
-  const step = { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
-  const body = new Uint8Array(pack([{ kind: "restore", name, from: "file", step }]));
+const restore = (name: string, ...steps: readonly object[]) => {
+  const body = new Uint8Array(pack(steps.map((step) => ({ kind: "restore", name, from: "file", step }))));
   return api.send("POST", "/v1/clusters/main/restore", { body });
 };
+const beginRestore = (name: string) =>
+  restore(name, { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null });
 
 beforeEach(beginScene);
 
@@ -92,6 +93,13 @@ describe("a fork in a third group, whose alias only a new group has,", () => {
     expect(await dataOf(middle)).toEqual([high, "own"]);
   });
 
+  test("keeps its name although a writer asks for it during the search", async () => {
+    const happen = () => nodes.isolate().send("PUT", `/v1/logs/${middle}?timeout_ms=200`);
+    nodes.events.push({ when: "before", matches: isQuery("logs"), happen });
+    expect((await giveUp()).status).toBe(204);
+    expect([nodes.events, await dataOf(middle)]).toEqual([[], [high, "own"]]);
+  });
+
   test("is reported as missing if the cancellation waits for a member, and a second request finds it again", async () => {
     nodes.down.add("main/3");
     expect((await giveUp()).status).toBe(204);
@@ -150,6 +158,23 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     expect((await recover()).status).toBe(200);
     expect((await put(otherLow)).status).toBe(201);
     expect((await use()).status).toBe(200);
+  });
+
+  test("is deleted, and an isolate that remembers the alias goes on with a restore of that name", async () => {
+    expect((await maker.send("DELETE", `/v1/logs/${otherLow}`)).status).toBe(204);
+    expect((await recover()).status).toBe(200);
+    expect((await beginRestore(otherLow)).status).toBe(204);
+    useIsolate(maker);
+    expect((await restore(otherLow, { kind: "skip", to: 5 }, { kind: "skip", to: 7 })).status).toBe(204);
+    expect(nodes.query("main/3", { kind: "describe", name: otherLow })).toMatchObject({
+      result: { tail: 7 },
+    });
+  });
+
+  test("is no log that a restore can go on with", async () => {
+    expect((await recover()).status).toBe(200);
+    useIsolate(maker);
+    expect(await restore(otherLow, { kind: "skip", to: 5 })).toMatchObject(problem(404, "log-not-found"));
   });
 
   test("is found again once its own group is recovered too", async () => {

@@ -1,11 +1,11 @@
 import { nullIfProblem, Problem } from "../../http/problem.ts";
 import { ALIASES_LOG, systemLogs } from "../../log/limits.ts";
-import { aliasCommand, firstSlotOf, slotOf, slotOfLife } from "../../log/slot.ts";
+import { aliasCommand, clusterNameOf, groupNameAt, slotOf, slotOfLife } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import type { Cluster } from "../../routing/cluster.ts";
 import { groupAt } from "../../routing/groups.ts";
-import { askGroup, inEachGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
+import { ask, askGroup, inEachGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 import type { Description, LogsQuery } from "../../transport/protocol.ts";
 
 /** The longest time for one call, ms. The other group may have lost its majority too, and the operator waits for an answer. */
@@ -20,15 +20,17 @@ const [logsMax, pagesMax] = [200, 100];
 /**
  * A *guest* is a log whose name belongs to another group, such as a fork. Only an alias in that group leads to it (decision 24), and
  * a forced recovery can lose aliases. This function finds the guests whose names belong to the visit's group. Call it before the
- * recovery: afterwards a writer could take such a name during the search. It takes at most half of the time.
+ * recovery: afterwards a writer could take such a name during the search. It takes at most half of the time. `givenUp` names a
+ * group whose slots the visit's group will take back.
  */
-export async function guestsElsewhere(at: Visit): Promise<readonly Description[]> {
+export async function guestsElsewhere(at: Visit, givenUp?: string): Promise<readonly Description[]> {
   const early = within(at, leftMs(at) / 2);
   const pages = { left: pagesMax };
+  const isOwn = ({ name }: Cluster): boolean => name === at.cluster.name || name === givenUp;
   const found = await inEachGroup(early, async (group) =>
-    group.cluster.name === at.cluster.name ? [] : guestsIn(group, pages),
+    isOwn(group.cluster) ? [] : guestsIn(group, pages),
   );
-  return found.flat().filter((guest) => homeOf(at, guest).name === at.cluster.name);
+  return found.flat().filter((guest) => isOwn(homeOf(at, guest)));
 }
 
 /**
@@ -43,18 +45,27 @@ export async function restoreAliases(recovered: Visit, elsewhere: readonly Descr
 }
 
 /**
- * Writes the aliases that are lost with a new group that was given up. Their forks may live in third groups, which have lost nothing.
- * `old` is the visit to the old group, and `from` the new group's first slot. It waits for the cancellation for at most half of the
- * time. It searches only after that, so a writer may take such a name first.
+ * Gives a new group up with `cancel`, and writes the aliases that are lost with it. Their forks may live in third groups, which have
+ * lost nothing. `old` is the visit to the old group, and `from` the new group's first slot. The search comes first, while no writer
+ * can take these names. Then it waits for the cancellation for at most half of the time that is left.
  */
-export async function takeAliasesBack(old: Visit, from: number): Promise<void> {
+export async function takeAliasesBack(
+  old: Visit,
+  from: number,
+  cancel: () => Promise<unknown>,
+): Promise<void> {
   const { api, cluster } = old;
-  const firstSlots = () => (api.roster.groups(cluster) ?? []).map(({ name }) => firstSlotOf(name));
-  if (firstSlots().every((slot) => slot === from || slot === firstSlotOf(cluster.name))) return;
+  const givenUp = groupNameAt(clusterNameOf(cluster.name), from);
+  // The answer names the groups to search. A split in doubt does not hold up a query about a system log.
+  await ask(old, { kind: "describe", name: ALIASES_LOG }, newest);
+  const guests = await guestsElsewhere(old, givenUp);
+  await cancel();
+  if (guests.length === 0) return;
   const early = within(old, leftMs(old) / 2);
   while (leftMs(early) > 0) {
     const answer = await askGroup(early, { kind: "ends", names: [] }, newest).catch(nullIfProblem);
-    if (answer !== null && !firstSlots().includes(from)) return writeAliases(old, await guestsElsewhere(old));
+    const isKnown = api.roster.groups(cluster)?.some(({ name }) => name === givenUp);
+    if (answer !== null && !isKnown) return writeAliases(old, guests);
     await api.world.sleep(pollMs);
   }
   console.error(

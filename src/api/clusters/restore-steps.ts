@@ -1,6 +1,7 @@
 import { isRefused } from "../../log/outcome.ts";
 import type { RestoreCommand } from "../../log/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
+import { findsNoLog } from "../../routing/groups.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { carryOut, leftMs, type Visit } from "../../routing/visit.ts";
 
@@ -32,13 +33,15 @@ export async function takeSteps(at: Visit, steps: readonly RestoreCommand[]): Pr
 async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<number> {
   const halfMs = leftMs(at) / 2;
   let left = steps;
+  let tried: RestoreCommand | undefined;
   for (let turn = 1; left[0] !== undefined; turn += 1) {
     const alone = left.findIndex((step) => needsAlias(at, step));
-    // After `turnsMax` turns, a step is sent alone. Then it gets an answer, even if its name leads in a circle.
-    if (alone === 0 || turn > turnsMax) {
+    // A step that the last turn left undone goes as any other command. So it gets its answer even if an alias is stale, or leads in a circle.
+    if (alone === 0 || left[0] === tried) {
       await carryOut(at, left[0]);
       left = left.slice(1);
     } else {
+      tried = left[0];
       const end = alone === -1 ? left.length : alone;
       left = [...(await sendToHolders(at, left.slice(0, end))), ...left.slice(end)];
     }
@@ -78,7 +81,10 @@ async function sendToHolders(
   return steps.filter((step) => undone.has(step));
 }
 
-/** Sends steps to the leader of the visit's group. The leader stops at a name that has an alias. Returns the steps from there on. */
+/**
+ * Sends steps to the leader of the visit's group, which stops at the first refusal. Returns the steps from there on, if another
+ * group may have that log: its name has an alias, or the call's alias may be one that a forced recovery has lost.
+ */
 async function sendToGroup(
   { api, call, cluster }: Visit,
   commands: readonly RestoreCommand[],
@@ -89,6 +95,7 @@ async function sendToGroup(
     if (!isRefused(answer.outcome)) continue;
     const { refusal } = answer.outcome;
     const name = commands[at]?.name ?? "";
+    if (call.carried?.slot !== undefined && findsNoLog(answer.outcome)) return commands.slice(at);
     if (refusal.reason !== "moved") throw refusalProblem(refusal, name);
     // The later answers only repeat this refusal: they say nothing about their own names.
     api.groups.learn(cluster, name, refusal.slot);

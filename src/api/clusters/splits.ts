@@ -70,8 +70,8 @@ export const cancelSplit = route({
   async handle({ c, params, query, visit }) {
     const cancel = { at: firstSlotOf(`~${params.into}`), acceptsLoss: query.accept_data_loss === "true" };
     const at = await reachGroup(await visit(), params.group);
-    await send(at, { cancel });
-    if (cancel.acceptsLoss) await takeAliasesBack(at, cancel.at);
+    const sendCancel = () => send(at, { cancel });
+    await (cancel.acceptsLoss ? takeAliasesBack(at, cancel.at, sendCancel) : sendCancel());
     return c.body(null, 204);
   },
 });

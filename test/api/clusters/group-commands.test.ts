@@ -57,14 +57,21 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
   const api = await fourGroups();
   const program = await programFor(api);
   const split = { at: 0xa000, regions: ["oc"], since: 0, waitsFor: [1] };
-  report(api, "main~8", { split: { ...split, step: "founding" } });
+  report(api, "main~8", { split: { ...split, step: "founding" }, plans: [split.at] });
   stop(api, "main~8", 1, 3);
   const recovered = await program.run("recover", "--group", "8", "--confirm", "main");
-  expect(recovered.stderr).toContain("The split into group a will be in doubt");
+  expect(recovered).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("The split into group a will be in doubt"),
+  });
   report(api, "main~8", { split: { ...split, step: "in-doubt" } });
+  const askNode = api.nodes.ask.bind(api.nodes);
+  const cancelled = { answer: { kind: "split", at: split.at }, members: null } as const;
   const ask = vi
     .spyOn(api.nodes, "ask")
-    .mockResolvedValueOnce({ answer: { kind: "split", at: split.at }, members: null });
+    .mockImplementation(async (to, request, asked) =>
+      request.kind === "split" ? cancelled : askNode(to, request, asked),
+    );
   expect(await program.run("groups", "cancel")).toMatchObject({
     code: 2,
     stderr: expect.stringMatching(/Group a would be given up.*Nothing was done/s),
@@ -74,7 +81,7 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
     code: 0,
     stdout: "Group a is given up. Group 8 serves the logs again once all its members know that.\n",
   });
-  expect(ask.mock.calls[0]?.slice(0, 2)).toMatchObject([
+  expect(ask.mock.lastCall?.slice(0, 2)).toMatchObject([
     { cluster: "main~8" },
     { kind: "split", cancel: { at: split.at, acceptsLoss: true } },
   ]);
