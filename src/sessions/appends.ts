@@ -1,3 +1,4 @@
+import crc32c from "crc-32/crc32c.js";
 import type { Appended } from "../log/outcome.ts";
 import { appendCommand } from "../log/state.ts";
 import type { AppendCommand } from "../log/types.ts";
@@ -5,8 +6,9 @@ import { queuedBytesOf } from "../node/requests/load.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import type { AnswerOf } from "../transport/answers.ts";
 import type { CommandRequest, CommandsRequest, Failure } from "../transport/protocol.ts";
-import { type AskableNode, answered, isUndone, patienceMs, retryMs } from "./ask.ts";
+import { type AskableNode, answered, isUndone, mayHaveHappened, patienceMs, retryMs } from "./ask.ts";
 import type { AppendMessage } from "./input.ts";
+import { sessionLimits } from "./protocol.ts";
 
 /** Appends after all earlier appends of the session to the same log. Throws the problems of the batch, refusals and failures. */
 export async function appendInOrder(
@@ -57,6 +59,12 @@ export class AppendQueue {
   readonly #node: AskableNode;
   /** For each log that has a call under way: the appends that wait. */
   readonly #logs = new Map<string, Waiting[]>();
+  /**
+   * The logs whose appends got `moved`, the oldest first. Such a log can come back, if its split is cancelled. Its later appends
+   * must not be stored then, because the client has still to send the refused one again. Checksums stand for the names, which may
+   * be long: a wrong `moved` only costs a new session.
+   */
+  readonly #moved = new Set<number>();
   /** How many appends went together in the last call. */
   #together = 1;
   #isOver = false;
@@ -86,7 +94,7 @@ export class AppendQueue {
       if (this.#together > 1) await this.#node.pause(gatherMs);
       const appends = waiting.splice(0, fitting(waiting));
       this.#together = appends.length;
-      await this.#ask(appends).catch((error: unknown) => {
+      await this.#ask(log, appends).catch((error: unknown) => {
         for (const { reject } of appends) reject(error);
       });
     }
@@ -99,7 +107,7 @@ export class AppendQueue {
    * may have caused the refusal. An append that failed for another reason, like `busy`, has not happened, and does not hold up the
    * others. Each append is answered once.
    */
-  async #ask(appends: readonly Waiting[]): Promise<void> {
+  async #ask(log: string, appends: readonly Waiting[]): Promise<void> {
     const node = this.#node;
     const beganAt = appends[0]?.at ?? node.now();
     const deadline = node.now() + patienceMs;
@@ -107,8 +115,9 @@ export class AppendQueue {
     while (left.length > 0) {
       const commands = left.map(({ command }) => command);
       const request: AppendsRequest = { kind: "commands", commands, beganAt };
-      const asked = this.#isOver ? unsent : await node.ask(request);
+      const asked = this.#refusal(log) ?? (await node.ask(request));
       const told = left.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
+      if (told.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
       const isLate = node.now() >= deadline || this.#isOver;
       const again = new Set(isLate ? [] : toSendAgain(told));
       for (const one of told) if (!again.has(one)) one.resolve(one.answer);
@@ -116,9 +125,27 @@ export class AppendQueue {
       if (left.length > 0) await node.pause(retryMs);
     }
   }
+
+  /** Why no more appends to a log are sent. Null: they are. */
+  #refusal(log: string): Failure | null {
+    if (this.#isOver) return unsent;
+    return this.#moved.size > 0 && this.#moved.has(crc32c.str(log)) ? moved : null;
+  }
+
+  /** Notes a log that has moved. The oldest can go: a client that keeps to its limit of requests has read that refusal. */
+  #noteMoved(log: string): void {
+    const [oldest = 0] = this.#moved.add(crc32c.str(log));
+    if (this.#moved.size > sessionLimits.requests) this.#moved.delete(oldest);
+  }
 }
 
 const unsent: Failure = { kind: "failure", reason: "not-leader", leader: null };
+const moved: Failure = { ...unsent, reason: "moved" };
+
+function saysMoved(answer: AppendAnswer): boolean {
+  if (answer.kind === "failure") return answer.reason === "moved";
+  return answer.outcome.kind === "refused" && answer.outcome.refusal.reason === "moved";
+}
 
 /** The appends to send again. They all come after the last append that may have happened, and the first of them found no leader. */
 function toSendAgain<T extends { readonly answer: AppendAnswer }>(told: readonly T[]): readonly T[] {
@@ -133,10 +160,6 @@ function answerIn(asked: AnswerOf<AppendsRequest>, nth: number): AppendAnswer {
   const answer = asked.kind === "outcomes" ? asked.answers[nth] : asked;
   if (answer === undefined) throw new Error("a command has no answer");
   return answer;
-}
-
-function mayHaveHappened(answer: AppendAnswer): boolean {
-  return answer.kind === "failure" ? answer.reason === "outcome-unknown" : answer.outcome.kind !== "refused";
 }
 
 /** How many of the waiting appends go into the next call. */

@@ -1,6 +1,7 @@
 import type { TailPosition } from "../node/reading/replica.ts";
 import { toIndex } from "../raft/types.ts";
 import { failureProblem } from "../routing/attempts.ts";
+import { findsNoLog } from "../routing/groups.ts";
 import { assertWithin, type FoundPage } from "../routing/page-reader.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import { found } from "../routing/visit.ts";
@@ -36,7 +37,7 @@ export function askedFor(node: GroupNode, { tenant, limits, alias }: SocketTerms
     const byName = await node.ask<R>({ ...request, ...carried, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
     const byLife = await node.ask<R>({ ...request, ...carried, slot: node.firstSlot });
-    // Only the group of a name can say that it has no log.
+    // Only the group of a name can say that it has no log. Even a deleted fork proves nothing: a recovery may have lost its alias.
     return findsNoLife(byLife) ? byName : byLife;
   };
   return { now: node.now, pause: node.pause, ask };
@@ -48,13 +49,19 @@ function isAbout(request: Request, log: string): boolean {
   return request.kind === "commands" && request.commands[0]?.name === log;
 }
 
-/** Whether the group knows no log of the name. Commands are decided together, so what one of them finds is true for all. */
+/** Whether the group has no log of the name, and has stored nothing. A log can expire between two commands of a request. */
 function findsNoLife(answer: Answer): boolean {
-  if (answer.kind === "outcomes") return answer.answers.some(findsNoLife);
-  if (answer.kind === "result") return answer.result.kind === "log-not-found";
-  if (answer.kind !== "outcome" || answer.outcome.kind !== "refused") return false;
-  const { refusal } = answer.outcome;
-  return refusal.reason === "log-not-found" && refusal.deleted !== true;
+  const answers = answer.kind === "outcomes" ? answer.answers : [answer];
+  return (
+    answers.some((one) => findsNoLog(one.kind === "outcome" ? one.outcome : one)) &&
+    !answers.some(mayHaveHappened)
+  );
+}
+
+/** Whether the command that got this answer may have had an effect. */
+export function mayHaveHappened(answer: Answer): boolean {
+  if (answer.kind === "failure") return answer.reason === "outcome-unknown";
+  return answer.kind === "outcome" && answer.outcome.kind !== "refused";
 }
 
 /** How long to look for a leader, ms: an election may be under way. */

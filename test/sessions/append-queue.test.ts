@@ -3,6 +3,7 @@ import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { AppendQueue } from "../../src/sessions/appends.ts";
 import type { AskableNode } from "../../src/sessions/ask.ts";
+import { sessionLimits } from "../../src/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
 import type {
   Answer,
@@ -89,6 +90,21 @@ beforeEach(() => {
 function append(count: number, log = "a"): void {
   void queue.append(appendTo(log, { count })).then((answer) => answered.push([count, answer]));
 }
+
+test("a log that has moved gets no more appends, until as many others have moved as a client may have requests", async () => {
+  const refuse = async (log: string): Promise<void> => {
+    append(1, log);
+    await node.fail(fails("moved"));
+  };
+  await refuse("a");
+  for (let other = 1; other < sessionLimits.requests; other += 1) await refuse(`other-${other}`);
+  append(2);
+  await settled();
+  expect([node.asked.at(-1), answered.at(-1)]).toEqual([[1], [2, fails("moved")]]);
+  await refuse("one-more");
+  append(3);
+  expect(node.asked.at(-1)).toEqual([3]);
+});
 
 /** What is told from other answers by its number. */
 const done = (index: number): OutcomeAnswer => ({

@@ -75,13 +75,25 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
     split();
     expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["appended", "tailing"]);
     expect(await session.request(append(otherLow), tail(otherLow, 1))).toEqual(["moved", "moved"]);
-    fleet.ask("main/1", { kind: "command", command: { kind: "delete", name: otherHigh }, slot: slotOf(low) });
-    await session.request(append(otherHigh));
-    expect(session.wire.said.at(-1).problem).toMatchObject({
-      type: "/problems/log-not-found",
-      deleted: true,
-    });
   });
+
+  test.each([
+    ["log-not-found", []],
+    ["log-gone", [otherLow]],
+  ])(
+    "says %s of a deleted fork only if an alias has led it: the name may have a new log",
+    async (why, forks) => {
+      fork(otherHigh, low);
+      for (const name of forks) fork(name, otherHigh);
+      const session = new Station(fleet, node);
+      split();
+      const slot = slotOf(low);
+      fleet.ask("main/1", { kind: "command", command: { kind: "delete", name: otherHigh }, slot });
+      expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["moved", "moved"]);
+      const led = new Station(fleet, node, { alias: { log: otherHigh, slot } });
+      expect(await led.request(append(otherHigh), tail(otherHigh))).toEqual([why, why]);
+    },
+  );
 
   test("says that a log is missing only if its name has stayed", async () => {
     const session = new Station(fleet, node);
@@ -105,6 +117,22 @@ test("a session says `moved` before its own node has heard of the split", async 
   fleet.passes = () => true;
   expect(await session.request(append(otherHigh))).toEqual(["moved"]);
   expect(fleet.node("main/2").replica?.slots.until).toBe(0x1_0000);
+});
+
+test("a session stores no append behind one that got `moved`, although the split is cancelled", async () => {
+  const session = new Station(fleet, "main/2");
+  plan();
+  fleet.until(() => step() === "founding");
+  for (const id of [1, 2, 3]) fleet.wipe(`main~8/${id}`);
+  fleet.until(() => step() === "in-doubt");
+  expect(await session.request(append(high, 0))).toEqual(["moved"]);
+  fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
+  fleet.until(() => step() === undefined);
+  expect(await session.request(append(high, 1), append(low))).toEqual(["moved", "appended"]);
+  const next = new Station(fleet, "main/2");
+  await next.request(append(high, 0), append(high, 1), tail(high));
+  await next.until(() => next.texts(0).length >= 2);
+  expect(next.texts(0)).toEqual(["0", "1"]);
 });
 
 test("a session that an alias has led says that its log is missing only while the alias's slot is here", async () => {
