@@ -3,6 +3,7 @@ import {
   type ConfigurationMark,
   compareMarks,
   type Identity,
+  isMember,
   isSameIdentity,
   markOf,
   membersOf,
@@ -120,10 +121,21 @@ export class Node {
    * starts now, because the messages show that its cluster has started. At a node of a new group they wait for its birth.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
-    const deliver = (): void => (this.#member === null ? reply([]) : this.#member.receive(messages, reply));
+    const deliver = (): void =>
+      this.#member === null || this.#isSign ? reply([]) : this.#member.receive(messages, reply);
     this.start();
     if (this.#founding === null) deliver();
     else this.#founding.wait(this.#options.electionTimeoutMs / 2, deliver);
+  }
+
+  /**
+   * Whether this is a removed node that has lost its storage, and was set up again only to name the members (`leaveSigns`). It has
+   * forgotten its votes and entries. A node that has missed the removal would count it, and the two could be a second group.
+   */
+  get #isSign(): boolean {
+    const { identity } = this;
+    if (identity === null) return false;
+    return identity.id < identity.configuration.nextId && !isMember(identity.configuration, identity.id);
   }
 
   /** Messages to this peer were lost, or may have been. */
@@ -146,6 +158,8 @@ export class Node {
       return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
     }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
+    else if (request.kind === "recover" && this.#isSign)
+      answer({ kind: "failure", reason: "not-leader", leader: null });
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
     else if (this.#founding === null) answer({ kind: "failure", reason: "no-such-cluster", leader: null });
     else {
@@ -172,11 +186,11 @@ export class Node {
       };
       answer({ kind: "found", state, upTo, ...born });
     };
-    // A first node that was replaced and lost its storage is set up again without an origin, to name the members: see `leaveSigns`.
-    const isSign = this.#member !== null && this.#boot?.identity.origin === undefined;
+    // Signs and added members are set up without an origin.
+    const isLater = this.#member !== null && this.#boot?.identity.origin === undefined;
     const isWiped = this.#boot === null && request.isSplit;
     // A node of another plan has no rows of this one. It may have lost them, and then have got a late call of that plan.
-    if (isWiped || (!isSign && !this.prepare(request.identity)))
+    if (isWiped || (!isLater && !this.prepare(request.identity)))
       answer({ kind: "found", state: "absent", upTo: 0 });
     else if (this.#founding === null) report();
     else this.#founding.called(request, waitMs, report);
