@@ -16,6 +16,8 @@ export interface ClusterStatus {
   readonly asleep: boolean;
   /** The leader refuses records and logs, because a member has no room for them. */
   readonly storageFull: boolean;
+  /** Only if all nodes have lost their storage. The group never serves again. */
+  readonly storageLost?: true | undefined;
   /** Only while a split is under way. */
   readonly split?: GroupSplit | undefined;
   /** Only if the group has been over a mark for minutes, and does not split by itself. */
@@ -47,7 +49,15 @@ export interface ClusterStatus {
 export interface GroupSummary
   extends Pick<
     ClusterStatus,
-    "leader" | "term" | "commitIndex" | "asleep" | "storageFull" | "split" | "overload" | "configuration"
+    | "leader"
+    | "term"
+    | "commitIndex"
+    | "asleep"
+    | "storageFull"
+    | "storageLost"
+    | "split"
+    | "overload"
+    | "configuration"
   > {
   /** The group's id: one to four hexadecimal digits, such as `8` or `c`. The first group is `0`. */
   readonly id: string;

@@ -1,5 +1,5 @@
 import { within } from "../http/body.ts";
-import { Problem } from "../http/problem.ts";
+import { nullIfProblem, Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import {
@@ -18,6 +18,7 @@ import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
 import { type Cluster, groupsOf, inIdentity } from "./cluster.ts";
+import { neighbourOf } from "./regions.ts";
 import type { Nodes } from "./world.ts";
 
 /**
@@ -80,15 +81,20 @@ async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number, isListed: b
   if (other) throw clusterExists(cluster.name, other.identity);
   const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
   const hasStarted = isListed || seen.statuses.some(({ phase }) => phase === "started");
-  if (empty.length > 0 && (hasStarted || (await askWitness(nodes, cluster, false))))
+  if (empty.length > 0 && (hasStarted || (await askWitness(nodes, cluster)) !== null)) {
+    // The others may still wait for their start, and they can serve without the lost ones.
+    await Promise.all(
+      present.filter(({ id }) => phaseOf(seen, id) === "prepared").map((member) => nodes.start(member)),
+    );
     await assertNoneLost(nodes, cluster, empty);
+  }
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
-  const isOver = seen.configurationIndex > 0 || present.every(({ id }) => isStarted(seen, id));
+  const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return { isNew: false, groups };
   const [first, ...others] = cluster.members;
   if (first !== undefined) await prepare(nodes, cluster, first);
   await Promise.all(others.map((member) => prepare(nodes, cluster, member)));
-  await askWitness(nodes, cluster, true);
+  await askWitness(nodes, cluster, groups);
   await Promise.all(cluster.members.map((member) => startPrepared(nodes, member)));
   return { isNew: true, groups };
 }
@@ -97,34 +103,42 @@ async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number, isListed: b
 const groupsSeen = ({ statuses: [status] }: Survey): number | null =>
   status === undefined ? null : (status.identity.groups ?? 1);
 
-function isStarted({ found }: Survey, id: NodeId): boolean {
+function phaseOf({ found }: Survey, id: NodeId): Status["phase"] | null {
   const answer = found.get(id);
-  return typeof answer === "object" && answer.phase === "started";
+  return typeof answer === "object" ? answer.phase : null;
 }
 
-/** As `Nodes.witness`. Only the groups of `main` have one. For another cluster the catalogue is the witness. */
+/** Whether a group has a witness. No Worker uses any other group before all of its nodes are set up. */
+const hasWitness = ({ name, isSplitOff }: Cluster): boolean => clusterNameOf(name) === MAIN && !isSplitOff;
+
+/** As `Nodes.witness`; null for a group that has none. */
 async function askWitness(
   nodes: Nodes,
-  { name, members: [first] }: Cluster,
-  isPrepared: boolean,
-): Promise<boolean> {
-  return first !== undefined && clusterNameOf(name) === MAIN && nodes.witness(first, isPrepared);
+  group: Cluster,
+  groups: number | null = null,
+): Promise<number | null> {
+  const [first] = group.members;
+  if (first === undefined || !hasWitness(group)) return null;
+  // All first nodes may be in one region, and lose their storage with it.
+  return nodes.witness({ ...first, region: neighbourOf(first.region) }, groups);
 }
 
-/** Whether a group whose nodes were all empty has lost its storage, and is not just new. False also if that can't be found out now. */
-export async function isLost(nodes: Nodes, group: Cluster, timeoutMs: number): Promise<boolean> {
-  // No Worker knows any other group before its nodes are set up.
-  if (clusterNameOf(group.name) !== MAIN || group.isSplitOff) return true;
-  const ask = async (): Promise<void> => {
-    if (await askWitness(nodes, group, false)) await assertNoneLost(nodes, group, group.members);
-  };
-  try {
-    await reachingAll(timeoutMs, ask(), "");
-    return false;
-  } catch (error) {
-    if (!(error instanceof Problem)) throw error;
-    return error.kind === "node-lost";
-  }
+/**
+ * Finds out whether all members of a group have lost their storage. Then it returns how many groups the cluster had at its bootstrap,
+ * because none of them can tell that any more. Null: a member has its storage or does not answer, or the group is new.
+ */
+export async function findLoss(
+  nodes: Nodes,
+  group: Cluster,
+  timeoutMs: number,
+): Promise<Pick<Cluster, "groups"> | null> {
+  // The witness comes first, because another caller may be setting the nodes up.
+  const groups = hasWitness(group)
+    ? await reachingAll(timeoutMs / 2, askWitness(nodes, group), "").catch(nullIfProblem)
+    : group.groups;
+  if (groups === null) return null;
+  const seen = await survey(nodes, group.members, timeoutMs / 2);
+  return membersFound(seen, group).every(({ id }) => seen.found.get(id) === "absent") ? { groups } : null;
 }
 
 /**
@@ -138,10 +152,6 @@ async function assertNoneLost(nodes: Nodes, { name }: Cluster, empty: readonly N
   const detail = `The cluster ${name} was set up before, but its nodes ${lost.join(", ")} have lost their storage.`;
   throw new Problem("node-lost", detail, { members: { nodes: lost } });
 }
-
-/** The nodes that have lost their storage, if a problem is `node-lost`. */
-export const lostIn = (error: unknown): readonly unknown[] =>
-  error instanceof Problem && error.kind === "node-lost" ? [error.options.members?.nodes].flat() : [];
 
 async function prepare(nodes: Nodes, cluster: Cluster, member: NodeAddress): Promise<void> {
   const identity = bootstrapIdentity(cluster.name, member.id, cluster.regions);
@@ -163,8 +173,8 @@ const signTimeoutMs = 1_000;
 /**
  * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
  * them. If all of them had lost their storage, the Worker would not find the cluster. So first nodes that were
- * removed and have lost their storage are set up again. They stay silent, and only name the members. A sign is never a
- * member, so it is safe in a group that was split off too.
+ * removed and have lost their storage are set up again. They take no part in consensus (`Node.receive`), and only name
+ * the members. So a sign is safe in a group that was split off too.
  */
 export async function leaveSigns(
   nodes: Nodes,

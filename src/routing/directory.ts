@@ -7,7 +7,7 @@ import type { Command } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Page } from "../transport/protocol.ts";
 import { clusterDeleted } from "./attempts.ts";
-import { lostIn, reachingAll, statusOf } from "./bootstrap.ts";
+import { reachingAll, statusOf } from "./bootstrap.ts";
 import { type Cluster, clusterOf, inIdentity, mainCluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import type { Call } from "./world.ts";
@@ -85,7 +85,8 @@ export class Directory {
    * node does not answer. Throws `error`, which is why the catalogue can't be read, in all other cases.
    */
   async #withoutMain({ nodes }: Call, name: string, error: unknown): Promise<Listed> {
-    if (!(error instanceof Problem) || lostIn(error.cause).length === 0) throw error;
+    const cause = error instanceof Problem ? error.cause : null;
+    if (!(cause instanceof Problem && cause.kind === "node-lost")) throw error;
     // One after the other, because a call creates an object, and this one knows no region.
     for (const id of [1, 2, 3]) {
       const found = await statusOf(nodes, { cluster: name, id, region: "" }, nodeMs);

@@ -50,6 +50,13 @@ export function distance(region: string, from: Place): number {
   return latitude + Math.cos(radians(to.latitude)) * Math.cos(radians(from.latitude)) * longitude;
 }
 
+/** The nearest other region. It is in the same jurisdiction. */
+export function neighbourOf(region: string): string {
+  if (!isRegion(region)) return region;
+  const far = (other: Region): number => distance(other, places[region]);
+  return regions.toSorted((a, b) => far(a) - far(b))[1] ?? region;
+}
+
 /** Where a request entered the platform; null if that is not known. */
 export function placeOf(request: Request): Place | null {
   const cf = request.cf as Partial<IncomingRequestCfProperties> | undefined;

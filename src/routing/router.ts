@@ -23,7 +23,7 @@ import type {
 } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { Attempts, canRepeat, failureProblem } from "./attempts.ts";
-import { bootstrap, lostIn } from "./bootstrap.ts";
+import { bootstrap, findLoss } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
@@ -160,13 +160,21 @@ export class Router {
       await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs());
     } catch (error) {
       if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
-      const isAllLost = this.#roster.present(cluster).members.every(({ id }) => lostIn(error).includes(id));
-      if (isAllLost) throw attempts.problem(new Problem("no-leader", error.message, { cause: error }));
+      if (error.kind === "node-lost") await this.#assertNotLost(call, cluster, attempts, error);
       const { cause } = error;
       if (!(cause instanceof TransportError) || cause.limit === undefined) return;
       attempts.note("account-limit", cause.limit);
       throw attempts.problem();
     }
+  }
+
+  /** Throws `no-leader` with this cause if no member has its storage, because then no other attempt can help. */
+  async #assertNotLost(call: Call, cluster: Cluster, attempts: Attempts, cause: Problem): Promise<void> {
+    const loss = await findLoss(call.nodes, this.#roster.present(cluster), attempts.leftMs());
+    if (loss === null) return;
+    this.#roster.learnGroups(cluster, loss.groups);
+    const detail = `All nodes of ${cluster.name} have lost their storage. Restore a backup.`;
+    throw attempts.problem(new Problem("no-leader", detail, { cause }));
   }
 
   /**

@@ -76,8 +76,8 @@ export interface Nodes {
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
   /** Lets a node take part. False: it was never prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** Whether all nodes of this node's group were once prepared, as its witness knows. `isPrepared` first tells the witness so. */
-  witness(address: NodeAddress, isPrepared: boolean): Promise<boolean>;
+  /** The number of groups that the witness of this node's group has, after it has stored `groups`. Null: the group was never prepared. */
+  witness(address: NodeAddress, groups: number | null): Promise<number | null>;
   /** Tells a node that its cluster is deleted, or serves again. Null: it belongs to no cluster. */
   tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */

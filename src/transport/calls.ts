@@ -155,15 +155,15 @@ export async function startNode(nodes: DurableObjectNamespace, address: NodeAddr
 }
 
 /**
- * Asks the witness of a node's group whether all nodes of its bootstrap were prepared (decision 3). With `isPrepared`, the witness
- * first stores that they were. It has the number 0, and lives in this node's region. Throws `TransportError`.
+ * Asks the witness of a node's group how many groups the cluster had when all nodes of this group were prepared (decision 3). Null: that
+ * has not happened. The witness first stores `groups`, if there is such a number. It lives in the address's region. Throws `TransportError`.
  */
 export function askWitness(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
-  isPrepared: boolean,
-): Promise<boolean> {
-  return control(nodes, { ...address, id: 0 }, paths.witness, { isPrepared });
+  groups: number | null,
+): Promise<number | null> {
+  return control(nodes, { ...address, id: 0 }, paths.witness, { groups });
 }
 
 /**

@@ -53,7 +53,7 @@ export function healthOf(status: ClusterStatus, elections = 0): Health {
 /** The groups that a status reports on: all groups, or the only one that it shows. */
 export function groupsIn(status: ClusterStatus): readonly GroupSummary[] {
   const { group: id = "0", leader, term, commitIndex, asleep, storageFull, configuration, members } = status;
-  const { split, overload } = status;
+  const { storageLost, split, overload } = status;
   const only = {
     id,
     leader,
@@ -61,6 +61,7 @@ export function groupsIn(status: ClusterStatus): readonly GroupSummary[] {
     commitIndex,
     asleep,
     storageFull,
+    storageLost,
     split,
     overload,
     configuration,
@@ -173,8 +174,8 @@ function silentMajority(
   return null;
 }
 
-function stopped({ configuration, leader, members }: Group): Health | null {
-  if (configuration === null && members.length > 0 && members.every(hasLostStorage))
+function stopped({ configuration, leader, members, storageLost }: Group): Health | null {
+  if (storageLost)
     return {
       level: "down",
       text: "All nodes have lost their storage, so waiting does not help. Restore a backup: see `timberline restore --help`.",

@@ -93,7 +93,7 @@ export class FakeNodes implements Nodes {
   readonly membership = new FakeMembership();
   /** Nodes that sleep, as `cluster/id`. */
   readonly asleep = new Set<string>();
-  readonly #witnessed = new Set<string>();
+  readonly #witnessed = new Map<string, number>();
   readonly #nodes = new Map<string, FakeNode>();
   readonly #logs = new Map<string, Storage>();
 
@@ -164,10 +164,10 @@ export class FakeNodes implements Nodes {
     return true;
   }
 
-  async witness(address: NodeAddress, isPrepared: boolean): Promise<boolean> {
-    if (this.down.has(`${address.cluster}/0`)) throw new TransportError("down");
-    if (isPrepared) this.#witnessed.add(address.cluster);
-    return this.#witnessed.has(address.cluster);
+  async witness({ cluster }: NodeAddress, groups: number | null): Promise<number | null> {
+    if (this.down.has(`${cluster}/0`)) throw new TransportError("down");
+    if (groups !== null) this.#witnessed.set(cluster, groups);
+    return this.#witnessed.get(cluster) ?? null;
   }
 
   async tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null> {

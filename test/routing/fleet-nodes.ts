@@ -73,8 +73,8 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
   }
 
   /** A fleet begins with `main` set up. */
-  async witness(): Promise<boolean> {
-    return true;
+  async witness(): Promise<number> {
+    return 1;
   }
 
   /** Splits a group, and waits until the step `split` is in the log of its leader. */

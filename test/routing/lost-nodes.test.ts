@@ -1,4 +1,4 @@
-import { beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { type Harness, problem } from "../api/harness.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
@@ -44,6 +44,40 @@ test("a group whose first nodes were replaced and then lost their storage gets n
   expect(await nodes.isolate().send("PUT", `/v1/logs/${low}`)).toMatchObject(problem(503, "no-leader"));
   expect((await api.read(low)).json.records).toMatchObject([{ data: "kept" }]);
   expect(nodes.fleet.node("main/1").status()).toBeNull();
+});
+
+test("a Worker that knows an added member sees the loss of all members too", async () => {
+  await replace("0", 3);
+  await api.read(low);
+  for (const id of [1, 2, 4]) nodes.fleet.wipe(`main/${id}`);
+  const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
+  for (const isolate of [api, nodes.isolate()]) expect(await isolate.read(low)).toMatchObject(lost);
+});
+
+describe("a removed node that has lost its storage, and names the members", () => {
+  beforeEach(async () => {
+    nodes.down.add("main/2");
+    await replace("0", 1);
+    nodes.fleet.wipe("main/1");
+    await replace("0", 2);
+    expect(nodes.fleet.node("main/1").configuration?.voters).toEqual([2, 3, 4]);
+  });
+
+  test("makes no majority with a node that has missed its removal", () => {
+    nodes.down.clear();
+    nodes.down.add("main/3");
+    nodes.fleet.ask("main/2", { kind: "read-index" });
+    nodes.fleet.pass(3_000);
+    expect(nodes.fleet.node("main/2").status()?.role).toBe("pre-candidate");
+    expect(nodes.fleet.node("main/1").status()).toMatchObject({ currentTerm: 0, lastIndex: 0 });
+  });
+
+  test("is no survivor, whatever the operator accepts", async () => {
+    const body = { lost: [2, 3, 4], accept_data_loss: true, accept_unknown_splits: true };
+    expect(await api.sendJson("POST", "/v1/clusters/main/members/1/recover", body)).toMatchObject(
+      problem(404, "node-not-found"),
+    );
+  });
 });
 
 test("a split ends if only an added node knows that a lost new node was replaced", async () => {

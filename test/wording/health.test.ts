@@ -116,11 +116,7 @@ describe("the health of a cluster", () => {
     ],
     ["down", "There is no leader now", status(three, { leader: null })],
     ["down", "No node answers", status([], { configuration: null })],
-    [
-      "down",
-      "All nodes have lost their storage",
-      status([member(1, { state: "absent" })], { configuration: null }),
-    ],
+    ["down", "All nodes have lost their storage", status([], { configuration: null, storageLost: true })],
   ])("%s: %s", (level, text, shown) => {
     expect(healthOf(shown)).toEqual({ level, text: expect.stringContaining(text) });
   });

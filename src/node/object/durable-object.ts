@@ -43,7 +43,7 @@ const stoppedByLimit = new Set<string>();
 const JURISDICTION = "jurisdiction";
 
 /** The key of the only value in the witness of a group: see decision 3. */
-const PREPARED = "prepared";
+const WITNESSED = "witnessed";
 
 export interface NodeEnv extends Partial<NodeVars> {
   readonly NODES: DurableObjectNamespace;
@@ -193,7 +193,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       case paths.start:
         return Response.json(this.#run(() => this.#node.start()));
       case paths.witness:
-        return Response.json(this.#witness((await request.json<{ isPrepared: boolean }>()).isPrepared));
+        return Response.json(this.#witness((await request.json<{ groups: number | null }>()).groups));
       case paths.jurisdiction:
         return Response.json(this.#jurisdiction((await request.json<{ mark: string | null }>()).mark));
       case paths.socket:
@@ -282,10 +282,10 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   /** See `askWitness`. */
-  #witness(isPrepared: boolean): boolean {
+  #witness(groups: number | null): number | null {
     const { kv } = this.ctx.storage;
-    if (isPrepared) kv.put(PREPARED, true);
-    return kv.get(PREPARED) !== undefined;
+    if (groups !== null) kv.put(WITNESSED, groups);
+    return kv.get<number>(WITNESSED) ?? null;
   }
 
   /** See `jurisdictionAt`. The first mark stays. */

@@ -1,8 +1,10 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { newestFormat } from "../../../src/raft/format.ts";
 import { toIndex } from "../../../src/raft/types.ts";
+import { regionsWithin } from "../../../src/routing/regions.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../src/transport/time.ts";
 import { TransportError } from "../../../src/transport/transport-error.ts";
+import { namesIn } from "../../routing/fleet-nodes.ts";
 import { withDeliverers } from "../../streams/subscriptions/deliverers.ts";
 import { Harness, problem } from "../harness.ts";
 
@@ -188,8 +190,6 @@ describe("a group whose nodes have all lost their storage", () => {
   const wipe = (group: string): void => {
     for (const id of [1, 2, 3]) api.nodes.loseStorage(`${group}/${id}`);
   };
-  const states = async (path: string) =>
-    (await api.sibling().send("GET", path)).json.members.map(({ state }: { state: string }) => state);
 
   test.each([
     ["main", "main", "0"],
@@ -208,7 +208,44 @@ describe("a group whose nodes have all lost their storage", () => {
         problem(503, "node-lost", { nodes: [1, 2, 3] }),
       );
     }
-    expect(await states(`/v1/clusters/${cluster}?group=${id}`)).toEqual(Array(3).fill("absent"));
+    expect((await api.sibling().send("GET", `/v1/clusters/${cluster}?group=${id}`)).json.storage_lost).toBe(
+      true,
+    );
+  });
+
+  test.each(["main", "main~8"])(
+    "leaves the other group in service, also after that has replaced a lost node: %s",
+    async (lost) => {
+      api = new Harness({ LOCAL: "on", GROUPS: "2" });
+      const [other, id, [name]] = lost === "main" ? ["main~8", "8", namesIn(3)] : ["main", "0", namesIn(0)];
+      await put("main");
+      await api.send("PUT", `/v1/logs/${name}`);
+      await api.send("DELETE", `/v1/clusters/main/members/1?group=${id}`);
+      api.nodes.loseStorage(`${other}/1`);
+      wipe(lost);
+      const fresh = api.sibling();
+      // This request learns the number of groups.
+      await fresh.send("GET", "/v1/clusters");
+      expect(await fresh.send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
+    },
+  );
+
+  test("is not a group that the bootstrap has not come to", async () => {
+    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+    api.nodes.down.add("main~8/3");
+    await put("main");
+    api.nodes.down.clear();
+    const { groups } = (await api.send("GET", "/v1/clusters/main")).json;
+    expect(groups[1].members).toMatchObject(Array(3).fill({ state: "absent" }));
+    expect(groups[1]).not.toHaveProperty("storage_lost");
+  });
+
+  test("is not a group that has lost one node before the start", async () => {
+    const start = vi.spyOn(api.nodes, "start").mockRejectedValue(new TransportError("lost"));
+    await put("main");
+    start.mockRestore();
+    api.nodes.loseStorage("main/3");
+    expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
   });
 
   test("is not set up again while its witness is silent", async () => {
@@ -220,10 +257,22 @@ describe("a group whose nodes have all lost their storage", () => {
     expect(await api.nodes.status({ cluster: "main", id: 1, region: "" })).toBeNull();
   });
 
+  test.each(
+    Object.values(regionsWithin).flatMap(([a, b]) => [
+      [a, b],
+      [b, a],
+    ]),
+  )("has its witness outside of %s, in the same jurisdiction", async (REGIONS, region) => {
+    api = new Harness({ LOCAL: "on", REGIONS });
+    const witness = vi.spyOn(api.nodes, "witness");
+    await put("main");
+    expect(witness.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
+  });
+
   test("has a witness before any node starts", async () => {
     const start = vi.spyOn(api.nodes, "start");
     vi.spyOn(api.nodes, "witness")
-      .mockResolvedValueOnce(false)
+      .mockResolvedValueOnce(null)
       .mockRejectedValueOnce(new TransportError("lost"));
     expect(await put("main")).toMatchObject(problem(503, "cluster-incomplete"));
     expect(start).not.toHaveBeenCalled();

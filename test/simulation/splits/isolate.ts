@@ -124,7 +124,7 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
   };
   return {
     ...{ prepare: never, start: never, tellDeletion: never, socket: never, abort: never },
-    witness: async () => true,
+    witness: async () => world.plan.groups,
     status: async ({ cluster, id }) => network.machine(cluster, id).status,
     async ask(address, request, { knownIndex: index, knownRecoveryTerm: recoveryTerm, ...terms }) {
       // The simulation of one group covers late commands, and the clocks that they need.
