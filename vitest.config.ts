@@ -46,7 +46,8 @@ const cluster = [
 /** Those of them that start early, in a process of their own: see `test/suite/order.ts`. */
 const longClusters = ["test/cluster/{archive,start}.test.ts"];
 
-const fatalInvariants = "test/simulation/fatal-invariants.ts";
+/** What the projects `core`, `cluster` and `alone` load first. */
+const setupFiles = ["test/simulation/fatal-invariants.ts", "test/suite/properties.ts"];
 
 /**
  * `core`, `cluster` and `alone` run in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real
@@ -63,7 +64,7 @@ export default defineConfig({
           name: "core",
           include: core,
           exclude: loners,
-          setupFiles: [fatalInvariants, "test/suite/tidy.ts"],
+          setupFiles: [...setupFiles, "test/suite/tidy.ts"],
           isolate: false,
           // Node runs the sources as they are.
           experimental: { viteModuleRunner: false, nodeLoader: false },
@@ -75,7 +76,7 @@ export default defineConfig({
           name: "cluster",
           include: cluster,
           exclude: [...loners, ...longClusters],
-          setupFiles: [fatalInvariants, "test/suite/tidy.ts"],
+          setupFiles: [...setupFiles, "test/suite/tidy.ts"],
           isolate: false,
           ...patience,
         },
@@ -87,7 +88,7 @@ export default defineConfig({
             cwd: import.meta.dirname,
             exclude: [...core, ...cluster, "test/{workerd,conformance,browser,package,examples,docs}/**"],
           }).concat(loners, longClusters),
-          setupFiles: fatalInvariants,
+          setupFiles,
           ...patience,
         },
       },

@@ -82,7 +82,7 @@ const actions = (max: number): fc.Arbitrary<Action[]> =>
       { weight: 6, arbitrary: fc.record({ archive: name }) },
       { weight: 1, arbitrary: fc.constant("compact" as const) },
     ),
-    { maxLength: max, size: "max" },
+    { maxLength: max },
   );
 
 function act(archive: SmallArchive, todo: readonly Action[], now: number): void {

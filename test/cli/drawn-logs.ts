@@ -56,7 +56,7 @@ const asBase64 = (value: Buffer): string => `"base64":"${value.toString("base64"
 const asTextOrBytes = (value: Buffer): string => (isUtf8(value) ? asData(String(value)) : asBase64(value));
 const recordOf = (value: string, named = "{}"): string => `{"headers":${named},${value}}`;
 
-const some = <T>(thing: fc.Arbitrary<T>) => fc.array(thing, { minLength: 1, maxLength: 20, size: "max" });
+const some = <T>(thing: fc.Arbitrary<T>) => fc.array(thing, { minLength: 1, maxLength: 20 });
 
 const native = (log: string): string => `/v1/logs/${encodeURIComponent(log)}/records`;
 const stream = (log: string): string => `/v1/stream/${log}`;

@@ -10,7 +10,7 @@ beforeEach(() => {
   vi.useFakeTimers();
 });
 afterEach(() => {
-  vi.useRealTimers();
+  vi.useRealTimers().restoreAllMocks();
 });
 
 const luck = fc.array(
@@ -38,6 +38,8 @@ const world = fc.record({
   hasSockets: fc.boolean(),
   /** Another producer of the same name begins before this record. */
   successorAt: fc.option(fc.nat(29)),
+  /** What `Math.random` gives the client for its pauses, in percent. */
+  draws: fc.infiniteStream(fc.nat(99)),
 });
 
 /** What became of a record: its sequence number, or the error. */
@@ -67,7 +69,8 @@ function check(values: readonly unknown[], outcomes: readonly Outcome[]): void {
 
 it("stores each record once and in order, and tells the truth, whatever the network and the server do", async () => {
   await fc.assert(
-    fc.asyncProperty(world, async ({ luck, records, batchRecords, hasSockets, successorAt }) => {
+    fc.asyncProperty(world, async ({ luck, records, batchRecords, hasSockets, successorAt, draws }) => {
+      vi.spyOn(Math, "random").mockImplementation(() => draws.next().value / 100);
       const server = new UnluckyServer();
       server.luck = [...luck];
       const log = server.connect(hasSockets ? {} : { WebSocket: null }).log("orders");
@@ -96,6 +99,6 @@ it("stores each record once and in order, and tells the truth, whatever the netw
       await inTime(first.close().catch(() => {}));
       expect(vi.getTimerCount()).toBe(0);
     }),
-    { numRuns: Number(process.env.RUNS ?? 200) },
+    { numRuns: 200 },
   );
 });

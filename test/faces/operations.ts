@@ -66,7 +66,7 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
     weight: 6,
     arbitrary: fc.record({
       ...{ kind: fc.constant("append to stream"), name, type, text, closes: rarely },
-      writerSeq: fc.option(fc.constantFrom("1", "10", "2", "3"), { freq: 1 }),
+      writerSeq: fc.option(fc.constantFrom("1", "10", "2", "3"), { freq: 2 }),
     }),
   },
   {

@@ -95,7 +95,7 @@ test("records that are taken as they lie are those that are parsed, with the sam
       // A byte-order mark is ignored, but makes a body uncommon: it is parsed.
       expect(await outcome(type, text)).toEqual(await outcome(type, `\u{feff}${text}`));
     }),
-    { numRuns: Number(process.env.RUNS ?? 2_000) },
+    { numRuns: 2_000 },
   );
 });
 

@@ -23,8 +23,8 @@ const anyAppend: fc.Arbitrary<AppendCommand> = fc
     parts: fc.record({
       expectedSeq: fc.option(fc.integer({ min: 0, max: 12 }), { freq: 2 }),
       producer: fc.option(tuple, { freq: 4 }),
-      fencingToken: fc.option(fc.constantFrom("x", "y"), { freq: 1 }),
-      writerSeq: fc.option(fc.constantFrom("1", "10", "2", "é"), { freq: 1 }),
+      fencingToken: fc.constantFrom(null, null, null, null, "x", "y"),
+      writerSeq: fc.option(fc.constantFrom("1", "10", "2", "é"), { freq: 2 }),
       closes: fc.integer({ min: 0, max: 9 }).map((it) => it === 0),
     }),
   })
@@ -38,7 +38,7 @@ const anyCommand: fc.Arbitrary<Asked> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("fence"), name, token, expected: token }) },
   {
     weight: 1,
-    arbitrary: fc.record({ kind: fc.constant("close"), name, producer: fc.option(tuple, { freq: 1 }) }),
+    arbitrary: fc.record({ kind: fc.constant("close"), name, producer: fc.option(tuple, { freq: 2 }) }),
   },
 );
 
@@ -183,7 +183,7 @@ function outcomeOf(storage: Storage, asked: Command, now: number): Outcome {
 
 it("decisions equal those of a simple model, and time never goes back in a log", () => {
   fc.assert(
-    fc.property(fc.array(fc.tuple(anyCommand, fc.nat(100)), { maxLength: 80, size: "max" }), (history) => {
+    fc.property(fc.array(fc.tuple(anyCommand, fc.nat(100)), { maxLength: 80 }), (history) => {
       const storage = begun(memoryStorage());
       const model = { a: new ModelLog(), b: new ModelLog() };
       for (const [asked, now] of history) {

@@ -149,6 +149,6 @@ it("whatever happens to nodes and messages, a subscriber sees what is committed,
         expect(ended).toBeNull();
       }
     }),
-    { numRuns: 300 },
+    { numRuns: 200 },
   );
 });

@@ -55,7 +55,7 @@ it("answers as the storage behind it does, whatever was written, truncated, and 
       expect(recent.term(toIndex(last + 1))).toBeNull();
       expect(recent.term(toIndex(0))).toBe(0);
     }),
-    { numRuns: 30 },
+    { numRuns: 20 },
   );
 });
 

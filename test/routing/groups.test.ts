@@ -119,7 +119,7 @@ test("the pages of a list have each log once, in order, however the logs are spr
   );
   await fc.assert(
     fc.asyncProperty(
-      fc.uniqueArray(name, { maxLength: 80, size: "max" }),
+      fc.uniqueArray(name, { maxLength: 80 }),
       fc.integer({ min: 1, max: 50 }),
       async (all, limit) => {
         const api = new Harness(eight);

@@ -133,7 +133,7 @@ describe("a page in a reply", () => {
       headers: fc.array(fc.tuple(fc.string(), fc.string()), { maxLength: 1 }),
       value: fc.uint8Array(),
     });
-    const some = (minLength: number) => fc.array(record, { minLength, maxLength: 40, size: "max" });
+    const some = (minLength: number) => fc.array(record, { minLength, maxLength: 40 });
     // In a fork, a batch may hold more records than it counts.
     const parts = fc.array(fc.tuple(some(1), fc.array(record, { maxLength: 2 })), { maxLength: 3 });
     fc.assert(

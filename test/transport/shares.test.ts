@@ -33,7 +33,7 @@ test("whatever is taken and given back, no tenant takes more than it leaves free
     isTaken: fc.boolean(),
   });
   fc.assert(
-    fc.property(fc.array(step), (steps) => {
+    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const shares = new Shares(100);
       const held = { a: 0, b: 0, c: 0 };
       for (const { tenant, amount, isTaken } of steps) {

@@ -14,8 +14,8 @@ const upTo = (max: number) =>
   );
 const large = upTo(Number.MAX_SAFE_INTEGER);
 const time = upTo(EXPIRES_AT_MAX);
-const bound = fc.option(large, { freq: 1 });
-const producer = fc.option(fc.record({ id: fc.constant("p"), epoch: large, seq: large }), { freq: 1 });
+const bound = fc.option(large, { freq: 2 });
+const producer = fc.option(fc.record({ id: fc.constant("p"), epoch: large, seq: large }), { freq: 2 });
 const value = { format: "text", headers: [], value: new Uint8Array([0x61]) } as const;
 
 /** Steps near one place, so that many of them go on with each other. */
@@ -25,7 +25,7 @@ function stepsAt(first: number) {
     kind: fc.constant("begin"),
     ...{ start: fc.constant(first), beyond: place, createdAt: time, contentType: fc.constant(null) },
     fork: fc.option(fc.record({ sourceName: fc.constant("b"), anchor: place, subOffset: large }), {
-      freq: 1,
+      freq: 2,
     }),
   });
   const batch = fc
@@ -49,7 +49,17 @@ function stepsAt(first: number) {
   const skip = fc.record({ kind: fc.constant("skip"), to: place });
   const consumer = fc.record({ kind: fc.constant("consumer"), consumer: fc.constant("c"), position: place });
   const step = fc.oneof(begin, batch, batch, emptied, skip, consumer, finish);
-  return fc.array(fc.record({ name: fc.constantFrom("b", "c"), step }), { minLength: 12, maxLength: 24 });
+  const name = fc.constantFrom("b", "c");
+  // A finish seldom names the log's tail by chance. So the last one tries each place.
+  const ending = fc.tuple(name, finish).map(([name, last]) =>
+    [0, 1, 2, 3, 4].map((more) => {
+      const tail = first + more;
+      const earliest = Math.min(last.state.earliest, tail);
+      return { name, step: { ...last, tail, state: { ...last.state, earliest } } };
+    }),
+  );
+  const steps = fc.array(fc.record({ name, step }), { minLength: 12, maxLength: 24 });
+  return fc.tuple(steps, ending).map(([some, last]) => [...some, ...last]);
 }
 
 test("no body of a restore makes a log that a node fails at", async () => {
@@ -74,8 +84,7 @@ test("no body of a restore makes a log that a node fails at", async () => {
       expect((await api.send("GET", "/v1/logs")).status).toBe(200);
       expect((await api.appendRecords("a", { data: "x" })).status).toBe(200);
     }),
-    // The seed is fixed, because with some seeds no step finishes a log.
-    { numRuns: 100, seed: 1 },
+    { numRuns: 100 },
   );
   expect([...done].toSorted()).toEqual(["batch", "begin", "consumer", "finish", "skip"]);
 });

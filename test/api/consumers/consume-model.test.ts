@@ -12,7 +12,7 @@ beforeEach(() => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date"] });
 });
 afterEach(() => {
-  vi.useRealTimers();
+  vi.useRealTimers().restoreAllMocks();
 });
 
 /** What workers stored, while they did records. */
@@ -46,6 +46,8 @@ class History {
 
 /** Three workers that stop, fail and sleep, over a network that loses and delays requests and answers. */
 async function run(draw: () => number): Promise<void> {
+  // The client's pauses must come from the seed too, or a failure could not be seen again.
+  vi.spyOn(Math, "random").mockImplementation(() => draw() / 100);
   const api = await withLog();
   await api.appendRecords("a", ...Array.from({ length: tail }, (_, json) => ({ json })));
   const history = new History(api);

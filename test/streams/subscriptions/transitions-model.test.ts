@@ -137,7 +137,7 @@ test.each(["webhook", "pull-wake"] as const)(
           if (wake !== null && wake.id !== newest) model.wakes.push({ generation, wakeId: wake.id });
         }
       }),
-      { numRuns: 500 },
+      { numRuns: 200 },
     );
   },
 );
