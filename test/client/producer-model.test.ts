@@ -27,6 +27,9 @@ const luck = fc.array(
   { maxLength: 40 },
 );
 
+/** No run of bad luck lasts this long. With less patience, a producer may give up. */
+const patient = { retryForMs: 3_600_000 };
+
 const world = fc.record({
   luck,
   /** Whether the log of JSON takes each record. */
@@ -36,6 +39,7 @@ const world = fc.record({
   ),
   batchRecords: fc.integer({ min: 1, max: 3 }),
   hasSockets: fc.boolean(),
+  patience: fc.constantFrom<{ retryForMs?: number }>(patient, patient, { retryForMs: 3_000 }, {}),
   /** Another producer of the same name begins before this record. */
   successorAt: fc.option(fc.nat(29)),
   /** What `Math.random` gives the client for its pauses, in percent. */
@@ -69,36 +73,39 @@ function check(values: readonly unknown[], outcomes: readonly Outcome[]): void {
 
 it("stores each record once and in order, and tells the truth, whatever the network and the server do", async () => {
   await fc.assert(
-    fc.asyncProperty(world, async ({ luck, records, batchRecords, hasSockets, successorAt, draws }) => {
-      vi.spyOn(Math, "random").mockImplementation(() => draws.next().value / 100);
-      const server = new UnluckyServer();
-      server.luck = [...luck];
-      const log = server.connect(hasSockets ? {} : { WebSocket: null }).log("orders");
-      const first = log.producer({ name: "importer", batchRecords });
-      const mine = records.slice(0, successorAt ?? records.length);
-      const outcomes = mine.map((isFit, at) => append(first, `first ${at}`, isFit));
-      if (successorAt === null) {
-        const ended = await inTime(Promise.all(outcomes));
-        server.settle();
-        check(server.log.values, ended);
-        const failed = ended.filter((outcome) => "error" in outcome);
-        const unfit = mine.filter((isFit) => !isFit).length;
-        expect(failed.length).toBeLessThanOrEqual(unfit * batchRecords);
-      } else {
-        await vi.advanceTimersByTimeAsync(2);
-        const second = log.producer({ name: "importer", batchRecords });
-        const later = records.slice(successorAt).map((isFit, at) => append(second, `second ${at}`, isFit));
-        const [before, after] = await inTime(Promise.all([Promise.all(outcomes), Promise.all(later)]));
-        await inTime(second.close().catch(() => {}));
-        server.settle();
-        check(server.log.values, before);
-        check(server.log.values, after);
-        const began = server.log.values.findIndex((value) => String(value).startsWith("second"));
-        if (began >= 0) expect(server.log.values.slice(began).join()).not.toContain("first");
-      }
-      await inTime(first.close().catch(() => {}));
-      expect(vi.getTimerCount()).toBe(0);
-    }),
+    fc.asyncProperty(
+      world,
+      async ({ luck, records, batchRecords, hasSockets, patience, successorAt, draws }) => {
+        vi.spyOn(Math, "random").mockImplementation(() => draws.next().value / 100);
+        const server = new UnluckyServer();
+        server.luck = [...luck];
+        const log = server.connect({ ...patience, ...(hasSockets ? {} : { WebSocket: null }) }).log("orders");
+        const first = log.producer({ name: "importer", batchRecords });
+        const mine = records.slice(0, successorAt ?? records.length);
+        const outcomes = mine.map((isFit, at) => append(first, `first ${at}`, isFit));
+        if (successorAt === null) {
+          const ended = await inTime(Promise.all(outcomes));
+          server.settle();
+          check(server.log.values, ended);
+          const failed = ended.filter((outcome) => "error" in outcome);
+          const unfit = mine.filter((isFit) => !isFit).length;
+          if (patience === patient) expect(failed.length).toBeLessThanOrEqual(unfit * batchRecords);
+        } else {
+          await vi.advanceTimersByTimeAsync(2);
+          const second = log.producer({ name: "importer", batchRecords });
+          const later = records.slice(successorAt).map((isFit, at) => append(second, `second ${at}`, isFit));
+          const [before, after] = await inTime(Promise.all([Promise.all(outcomes), Promise.all(later)]));
+          await inTime(second.close().catch(() => {}));
+          server.settle();
+          check(server.log.values, before);
+          check(server.log.values, after);
+          const began = server.log.values.findIndex((value) => String(value).startsWith("second"));
+          if (began >= 0) expect(server.log.values.slice(began).join()).not.toContain("first");
+        }
+        await inTime(first.close().catch(() => {}));
+        expect(vi.getTimerCount()).toBe(0);
+      },
+    ),
     { numRuns: 200 },
   );
 });

@@ -47,6 +47,8 @@ interface Done {
   readonly seq: number;
   readonly start: number;
   readonly end: number;
+  /** Whether it closed the log, with or without records. */
+  readonly closes: boolean;
 }
 
 /** All lives of a log's name, in the simplest form. */
@@ -109,7 +111,7 @@ class ModelLog {
   #close(producer: AppendCommand["producer"], now: number): object | string {
     const before = producer && this.#known(producer);
     if (typeof before === "string") return before;
-    if (before) return before.end === before.start || !this.closed ? this.#altered() : "log-closed";
+    if (before) return before.closes || !this.closed ? this.#altered() : "log-closed";
     if (this.closed) return producer === null ? this.#altered() : "log-closed";
     this.closed = true;
     this.#advance(now);
@@ -138,7 +140,7 @@ class ModelLog {
   #remember(producer: NonNullable<AppendCommand["producer"]>, start: number): void {
     this.done.set(producer.id, [
       ...(this.done.get(producer.id) ?? []),
-      { ...producer, start, end: this.tail },
+      { ...producer, start, end: this.tail, closes: this.closed },
     ]);
   }
 
@@ -181,6 +183,15 @@ function outcomeOf(storage: Storage, asked: Command, now: number): Outcome {
   return decision.outcome(index, 1);
 }
 
+const producer = { id: "p", epoch: 0, seq: 0 };
+
+/** A close is a retry if it has the tuple of the append that closed the log. */
+const closedTwice: [Asked, number][] = [
+  [createCommand("a"), 0],
+  [appendCommand("a", { count: 1, records: new Uint8Array() }, { producer, closes: true }), 0],
+  [{ kind: "close", name: "a", producer }, 0],
+];
+
 it("decisions equal those of a simple model, and time never goes back in a log", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(anyCommand, fc.nat(100)), { maxLength: 80 }), (history) => {
@@ -193,6 +204,6 @@ it("decisions equal those of a simple model, and time never goes back in a log",
         else expect(outcome).toMatchObject({ kind: "refused", refusal: { reason: expected } });
       }
     }),
-    { numRuns: 300 },
+    { numRuns: 300, examples: [[closedTwice]] },
   );
 });
