@@ -21,6 +21,16 @@ export function outcomeUnknown(cause?: unknown): Problem {
 export const clusterDeleted = (cluster: string): Problem =>
   new Problem("cluster-deleted", `The cluster ${cluster} is deleted.`);
 
+/** The problem for a group whose members have all lost their storage. Its cause tells it from a group that only has no leader now. */
+export function groupLost(group: string): Problem {
+  const detail = `All nodes of ${group} have lost their storage. Restore a backup.`;
+  return new Problem("no-leader", detail, { cause: new Problem("node-lost", detail) });
+}
+
+/** Whether an error is from `groupLost`. */
+export const isGroupLost = (error: unknown): boolean =>
+  error instanceof Problem && error.cause instanceof Problem && error.cause.kind === "node-lost";
+
 /** If a limit of the account caused a problem, adds that limit to the problem. */
 export function withLimit(problem: Problem, limit: AccountLimit | undefined): Problem {
   if (limit === undefined) return problem;
@@ -76,9 +86,10 @@ export class Attempts {
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
   #limit: AccountLimit | undefined;
-  /** How many answers in a row said that the cluster is deleted. */
-  #deleted = 0;
+  /** How many attempts in a row have failed for the last reason. */
+  #inARow = 0;
   #hasBootstrapped = false;
+  #hasSearched = false;
 
   constructor(world: World, call: Call, group: string) {
     this.#world = world;
@@ -110,14 +121,21 @@ export class Attempts {
   /** Notes why the last attempt failed. */
   note(reason: FailureReason, limit: AccountLimit | undefined): void {
     this.#limit ??= limit;
+    this.#inARow = reason === this.#last ? this.#inARow + 1 : 1;
     this.#last = reason;
-    this.#deleted = reason === "cluster-deleted" ? this.#deleted + 1 : 0;
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
   /** Whether all members said that the cluster is deleted. A single one may not know yet that the deletion was undone. */
   isDeleted(members: number): boolean {
-    return this.#deleted >= members;
+    return this.#last === "cluster-deleted" && this.#inARow >= members;
+  }
+
+  /** Whether to search the group. True only once, when all members said that they belong to no cluster. */
+  takeSearch(members: number): boolean {
+    if (this.#last !== "no-such-cluster" || this.#inARow < members || this.#hasSearched) return false;
+    this.#hasSearched = true;
+    return true;
   }
 
   /** Whether to set up the nodes instead of the next pause. True only once, when they belong to no cluster yet. */

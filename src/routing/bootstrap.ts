@@ -17,7 +17,7 @@ import type { NodeAddress } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
-import { type Cluster, groupsOf, inIdentity } from "./cluster.ts";
+import { type Cluster, groupsOf, inIdentity, NODES_MAX } from "./cluster.ts";
 import { neighbourOf } from "./regions.ts";
 import type { Nodes } from "./world.ts";
 
@@ -124,21 +124,28 @@ async function askWitness(
 }
 
 /**
- * Finds out whether all members of a group have lost their storage. Then it returns how many groups the cluster had at its bootstrap,
- * because none of them can tell that any more. Null: a member has its storage or does not answer, or the group is new.
+ * Searches a group after all of its `known` members were found empty. It may have replaced them, so the first nodes are asked, and
+ * then the next numbers. That goes one by one, because a call would place a later member in the wrong region. The survey is empty if
+ * the group is lost. Null: the group is new, or its witness does not answer. `timeoutMs` is the limit of each step.
  */
-export async function findLoss(
+export async function search(
   nodes: Nodes,
   group: Cluster,
+  known: readonly NodeAddress[],
   timeoutMs: number,
-): Promise<Pick<Cluster, "groups"> | null> {
+): Promise<{ readonly seen: Survey; readonly groups: number } | null> {
   // The witness comes first, because another caller may be setting the nodes up.
   const groups = hasWitness(group)
-    ? await reachingAll(timeoutMs / 2, askWitness(nodes, group), "").catch(nullIfProblem)
+    ? await reachingAll(timeoutMs, askWitness(nodes, group), "").catch(nullIfProblem)
     : group.groups;
   if (groups === null) return null;
-  const seen = await survey(nodes, group.members, timeoutMs / 2);
-  return membersFound(seen, group).every(({ id }) => seen.found.get(id) === "absent") ? { groups } : null;
+  let seen = await survey(nodes, [...known, ...group.members], timeoutMs);
+  const last = Math.max(...seen.found.keys());
+  for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX; id += 1) {
+    const next = await survey(nodes, [{ cluster: group.name, id, region: "" }], timeoutMs);
+    if (next.found.get(id) !== "absent") seen = next;
+  }
+  return { seen, groups };
 }
 
 /**
@@ -172,7 +179,7 @@ const signTimeoutMs = 1_000;
 
 /**
  * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
- * them. If all of them had lost their storage, the Worker would not find the cluster. So first nodes that were
+ * them. If all of them had lost their storage, it would have to `search`. So first nodes that were
  * removed and have lost their storage are set up again. They take no part in consensus (`Node.receive`), and only name
  * the members. So a sign is safe in a group that was split off too.
  */
@@ -217,6 +224,8 @@ export interface Survey {
   /** The configuration in force at the leader; without a leader, the newest reported one. Null: no node reports any. */
   readonly configuration: Configuration | null;
   readonly configurationIndex: Index;
+  /** Only from `Router.survey`: all members have lost their storage. */
+  readonly isLost?: true;
 }
 
 /** Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. */
@@ -245,6 +254,12 @@ export async function survey(
   const newest = leader ?? statuses.toSorted((a, b) => compareMarks(markOf(b), markOf(a)))[0];
   const { configuration = null, configurationIndex = toIndex(0) } = newest ?? {};
   return { found, errors, limit, statuses, leader, configuration, configurationIndex };
+}
+
+/** Whether all members answered that they belong to no cluster. */
+export function isEmpty({ found, configuration }: Survey): boolean {
+  const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
+  return ids.every((id) => found.get(id) === "absent");
 }
 
 /** The members, learners included. If no node reports any, the members of the bootstrap. */

@@ -5,7 +5,7 @@ import type { Deletion } from "../transport/calls.ts";
 import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliverer.ts";
 import type { NodeAddress, Offspring } from "../transport/protocol.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
-import { reachingAll, survey } from "./bootstrap.ts";
+import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
 import { clusterNotFound, type Listed } from "./directory.ts";
 import { deliverersOf } from "./jurisdiction.ts";
@@ -30,12 +30,8 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
 
 /** The highest number that a node of this group ever had. Throws the problem `cluster-incomplete`. */
 async function lastIdIn(api: Api, call: Call, group: Cluster): Promise<number> {
-  const { statuses, errors, limit } = await survey(
-    call.nodes,
-    api.roster.present(group).members,
-    leftMs({ api, call }) / 2,
-  );
-  if (statuses.length === 0 && errors.size > 0)
+  const { statuses, isLost, limit } = await api.router.survey(call, group, leftMs({ api, call }) / 2);
+  if (statuses.length === 0 && !isLost)
     throw withLimit(
       new Problem("cluster-incomplete", `No node of the cluster ${group.name} answers.`),
       limit,

@@ -6,7 +6,7 @@ import { appendCommand, createCommand } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Page } from "../transport/protocol.ts";
-import { clusterDeleted } from "./attempts.ts";
+import { clusterDeleted, isGroupLost } from "./attempts.ts";
 import { reachingAll, statusOf } from "./bootstrap.ts";
 import { type Cluster, clusterOf, inIdentity, mainCluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
@@ -85,8 +85,7 @@ export class Directory {
    * node does not answer. Throws `error`, which is why the catalogue can't be read, in all other cases.
    */
   async #withoutMain({ nodes }: Call, name: string, error: unknown): Promise<Listed> {
-    const cause = error instanceof Problem ? error.cause : null;
-    if (!(cause instanceof Problem && cause.kind === "node-lost")) throw error;
+    if (!isGroupLost(error)) throw error;
     // One after the other, because a call creates an object, and this one knows no region.
     for (const id of [1, 2, 3]) {
       const found = await statusOf(nodes, { cluster: name, id, region: "" }, nodeMs);

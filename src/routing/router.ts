@@ -3,6 +3,7 @@ import { MAIN } from "../http/scope.ts";
 import type { OutcomeOf } from "../log/outcome.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
+import { votersIn } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { AnswerOf, DoneAnswer, ResultOf } from "../transport/answers.ts";
 import type {
@@ -21,9 +22,10 @@ import type {
   SplitRequest,
   TransferRequest,
 } from "../transport/protocol.ts";
+import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
-import { Attempts, canRepeat, failureProblem } from "./attempts.ts";
-import { bootstrap, findLoss } from "./bootstrap.ts";
+import { Attempts, canRepeat, failureProblem, groupLost } from "./attempts.ts";
+import { bootstrap, isEmpty, type Survey, search, survey } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
@@ -32,6 +34,9 @@ import type { Call, World } from "./world.ts";
 
 /** The time limit to wake a follower, ms. */
 const wakeMs = 1_000;
+
+/** How many steps of a search can wait for a node that hangs. */
+const searchSteps = 3;
 
 /**
  * Sends requests to the nodes of one group, one after the other, until one answers or the time is over. A command that
@@ -150,17 +155,24 @@ export class Router {
     }
   }
 
-  /** Waits between two attempts. `main` is created at first use. If a node is lost, the others may still serve. */
+  /** Waits between two attempts. If nodes are empty, it creates `main` instead, or searches the group. */
   async #pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
     const isOfMain = clusterNameOf(cluster.name) === MAIN;
     const mayCreate = cluster.name === MAIN || (isOfMain && this.#roster.groups(cluster) !== null);
-    if (!mayCreate || cluster.isSplitOff || !attempts.takeBootstrap()) return attempts.pause(isNamed);
+    if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
+      return this.#create(call, cluster, attempts);
+    if (!attempts.takeSearch(this.#roster.present(cluster).members.length)) return attempts.pause(isNamed);
+    const { isLost } = await this.survey(call, cluster, attempts.leftMs());
+    if (isLost) throw attempts.problem(groupLost(cluster.name));
+  }
+
+  /** Sets up a group of `main`, if it is new. If a node is lost, the others may still serve. */
+  async #create(call: Call, cluster: Cluster, attempts: Attempts): Promise<void> {
     try {
       await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs());
     } catch (error) {
       if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
-      if (error.kind === "node-lost") await this.#assertNotLost(call, cluster, attempts, error);
       const { cause } = error;
       if (!(cause instanceof TransportError) || cause.limit === undefined) return;
       attempts.note("account-limit", cause.limit);
@@ -168,13 +180,34 @@ export class Router {
     }
   }
 
-  /** Throws `no-leader` with this cause if no member has its storage, because then no other attempt can help. */
-  async #assertNotLost(call: Call, cluster: Cluster, attempts: Attempts, cause: Problem): Promise<void> {
-    const loss = await findLoss(call.nodes, this.#roster.present(cluster), attempts.leftMs());
-    if (loss === null) return;
-    this.#roster.learnGroups(cluster, loss.groups);
-    const detail = `All nodes of ${cluster.name} have lost their storage. Restore a backup.`;
-    throw attempts.problem(new Problem("no-leader", detail, { cause }));
+  /**
+   * Asks the members of a group for their status, as `survey` does. If none has its storage, it searches the group, and learns what it
+   * finds.
+   */
+  async survey(
+    call: Call,
+    cluster: Cluster,
+    timeoutMs: number,
+    heard?: (status: Status) => void,
+  ): Promise<Survey> {
+    const { members } = this.#roster.present(cluster);
+    const first = await survey(call.nodes, members, timeoutMs, heard);
+    const found = isEmpty(first) ? await search(call.nodes, cluster, members, timeoutMs / searchSteps) : null;
+    if (found === null) return first;
+    const { seen, groups } = found;
+    if (isEmpty(seen)) {
+      this.#roster.learnGroups(cluster, groups);
+      return { ...seen, isLost: true };
+    }
+    const { configuration, configurationIndex, statuses } = seen;
+    if (configuration !== null)
+      this.#roster.learn(cluster, {
+        members: votersIn(configuration),
+        configurationIndex,
+        recoveryTerm: configuration.recoveryTerm,
+      });
+    for (const status of statuses) heard?.(status);
+    return seen;
   }
 
   /**

@@ -36,14 +36,35 @@ test("a group that has split and then lost all storage does not take its old slo
   expect((await api.read(high)).json.records).toMatchObject([{ data: "kept" }]);
 });
 
-test("a group whose first nodes were replaced and then lost their storage gets no twin, and serves those who know it", async () => {
-  for (const id of [1, 2, 3]) await replace("0", id);
-  await api.appendRecords(low, { data: "kept" });
-  wipe("main");
-  nodes.fleet.wipe("main/4");
-  expect(await nodes.isolate().send("PUT", `/v1/logs/${low}`)).toMatchObject(problem(503, "no-leader"));
-  expect((await api.read(low)).json.records).toMatchObject([{ data: "kept" }]);
-  expect(nodes.fleet.node("main/1").status()).toBeNull();
+describe.each([
+  ["0", "main", low],
+  ["8", "main~8", high],
+])("group %s has replaced its first nodes", (id, group, name) => {
+  beforeEach(async () => {
+    nodes.split();
+    await api.appendRecords(name, { data: "kept" });
+    for (const node of [1, 2, 3]) await replace(id, node);
+  });
+
+  async function expectFound(voters: readonly number[]): Promise<void> {
+    expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
+    const { json } = await nodes.isolate().send("GET", `/v1/clusters/main?group=${id}`);
+    expect(json.configuration.voters).toEqual(voters);
+  }
+
+  test("a new Worker finds it, and sets up no twin, after they have lost their storage", async () => {
+    wipe(group);
+    await expectFound([4, 5, 6]);
+    expect(nodes.fleet.node(`${group}/1`).status()).toBeNull();
+  });
+
+  test("a new Worker finds it after the members that they name have lost their storage", async () => {
+    for (const node of [4, 5, 6]) {
+      nodes.fleet.wipe(`${group}/${node}`);
+      await replace(id, node);
+    }
+    await expectFound([7, 8, 9]);
+  });
 });
 
 test("a Worker that knows an added member sees the loss of all members too", async () => {

@@ -6,7 +6,7 @@ import { isMember, membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { limitReached, withLimit } from "../../routing/attempts.ts";
-import { leaveSigns, type Survey, survey } from "../../routing/bootstrap.ts";
+import { isEmpty, leaveSigns, type Survey, survey } from "../../routing/bootstrap.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
@@ -106,7 +106,8 @@ async function findNode(
   const { api, call, cluster } = at;
   const known = [...api.roster.present(cluster).members, ...cluster.members];
   // Only half of the time: lost nodes may not answer until the timeout.
-  const seen = await survey(call.nodes, known, leftMs(at) / 2);
+  const first = await survey(call.nodes, known, leftMs(at) / 2);
+  const seen = isEmpty(first) ? await api.router.survey(call, cluster, leftMs(at) / 2) : first;
   for (const { identity, cuts } of seen.statuses) api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
   // Nodes that are silent because of a limit of the account are not lost.
   if (seen.limit !== undefined) throw limitReached(seen.limit);

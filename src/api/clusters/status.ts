@@ -4,7 +4,7 @@ import * as z from "../../http/zod.ts";
 import { groupIdOf } from "../../log/slot.ts";
 import { partOf } from "../../raft/configuration.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
-import { findLoss, membersFound, type Survey } from "../../routing/bootstrap.ts";
+import { isEmpty, membersFound, type Survey } from "../../routing/bootstrap.ts";
 import { deliverersOf, jurisdictionOf } from "../../routing/jurisdiction.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
@@ -17,9 +17,6 @@ import { reachGroup, type Surveyed, surveyGroup, surveyGroups } from "./surveys.
 
 /** How long the answer about subscriptions may take, ms. */
 const subscriptionsMsMax = 2_000;
-
-/** How long the look at an empty group may take, ms. A node of another group may have used up the time of the request. */
-const lossMs = 4_000;
 
 type StatusOutput = z.infer<typeof statusOutput>;
 
@@ -38,9 +35,9 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
   const limit = surveyed.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
   // Deleted nodes refuse to answer, and this isolate may not know of the deletion.
   if (statuses.length === 0 && limit === undefined) await api.directory.confirm(call, cluster.name);
-  const lost = await lostGroups(at, surveyed);
+  assertBootstrapped(surveyed);
   const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
-  const { configuration, members, ...state } = stateOf(shown, lost);
+  const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
   return {
     name: cluster.name,
@@ -53,7 +50,7 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration,
     members,
-    ...(surveyed.length > 1 && { groups: surveyed.map((one) => summaryOf(one, lost)) }),
+    ...(surveyed.length > 1 && { groups: surveyed.map(summaryOf) }),
   };
 }
 
@@ -62,7 +59,7 @@ async function surveyOnly(at: Visit, id: string): Promise<readonly [Surveyed]> {
   return [{ group: there.cluster, seen: await surveyGroup(there) }];
 }
 
-function stateOf(surveyed: Surveyed, lost: readonly Surveyed[]): Omit<GroupOutput, "id"> {
+function stateOf(surveyed: Surveyed): Omit<GroupOutput, "id"> {
   const { statuses, leader, configuration, configurationIndex } = surveyed.seen;
   return {
     leader: leader?.identity.id ?? null,
@@ -71,7 +68,7 @@ function stateOf(surveyed: Surveyed, lost: readonly Surveyed[]): Omit<GroupOutpu
     asleep:
       leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
     storage_full: leader?.measures?.storageIsFull ?? false,
-    ...(lost.includes(surveyed) && { storage_lost: true }),
+    ...(surveyed.seen.isLost && { storage_lost: true }),
     ...growthOf(surveyed.seen),
     configuration: configuration && configurationOf({ configuration, configurationIndex }),
     members: membersSeen(surveyed),
@@ -91,8 +88,8 @@ const signs = [
   "archive_failing",
 ] as const;
 
-function summaryOf(surveyed: Surveyed, lost: readonly Surveyed[]): GroupOutput {
-  const { members, ...others } = stateOf(surveyed, lost);
+function summaryOf(surveyed: Surveyed): GroupOutput {
+  const { members, ...others } = stateOf(surveyed);
   const brief = members.map(({ id, region, part, state, ...facts }) => ({
     ...{ id, region, part, state },
     ...Object.fromEntries(signs.map((name) => [name, facts[name]])),
@@ -100,24 +97,10 @@ function summaryOf(surveyed: Surveyed, lost: readonly Surveyed[]): GroupOutput {
   return { id: groupIdOf(surveyed.group.name), ...others, members: brief };
 }
 
-/**
- * The groups whose nodes all belong to no cluster, although they once did. Throws the problem `cluster-not-found` if all groups are
- * empty, and none is lost.
- */
-export async function lostGroups(
-  at: Visit,
-  surveyed: readonly [Surveyed, ...Surveyed[]],
-): Promise<readonly Surveyed[]> {
-  const empty = surveyed.filter(({ seen }) =>
-    [...seen.found.values()].every((answer) => answer === "absent"),
-  );
-  const losses = await Promise.all(
-    empty.map(({ group }) => findLoss(at.call.nodes, at.api.roster.present(group), lossMs)),
-  );
-  const lost = empty.filter((_, place) => losses[place] !== null);
-  if (lost.length === 0 && empty.length === surveyed.length)
+/** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
+export function assertBootstrapped(surveyed: readonly [Surveyed, ...Surveyed[]]): void {
+  if (surveyed.every(({ seen }) => isEmpty(seen) && !seen.isLost))
     throw new Problem("cluster-not-found", `The cluster ${surveyed[0].group.name} is not bootstrapped yet.`);
-  return lost;
 }
 
 /** The state of each member. */

@@ -1,7 +1,7 @@
 import { Problem } from "../../http/problem.ts";
 import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
 import { isMember } from "../../raft/configuration.ts";
-import { membersFound, type Survey, survey } from "../../routing/bootstrap.ts";
+import { membersFound, type Survey } from "../../routing/bootstrap.ts";
 import { type Cluster, groupsOf, splitOff } from "../../routing/cluster.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 
@@ -18,7 +18,7 @@ const answerMs = 1_000;
 
 /** Asks the members of the visit's group, and learns the groups from each answer at once. Then it calls `heard`. */
 function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: () => void): Promise<Survey> {
-  return survey(call.nodes, api.roster.present(cluster).members, timeoutMs, ({ identity, cuts }) => {
+  return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts }) => {
     api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
     heard?.();
   });

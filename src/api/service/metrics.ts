@@ -10,7 +10,7 @@ import { ask, askGroup, notOlderThan, type Visit } from "../../routing/visit.ts"
 import { delaysIn, ownersIn } from "../../transport/deliverer.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
 import { growthOf } from "../clusters/splits.ts";
-import { lostGroups, membersSeen } from "../clusters/status.ts";
+import { assertBootstrapped, membersSeen } from "../clusters/status.ts";
 import { type Surveyed, surveyGroups } from "../clusters/surveys.ts";
 import { holdingsOf, withSubscriptions } from "../clusters/tenants.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
@@ -62,8 +62,7 @@ export const metrics = route({
     const at = await visit();
     const { cluster } = at;
     const surveyed = await surveyGroups(at);
-    // A cluster that is not set up has no metrics.
-    await lostGroups(at, surveyed);
+    assertBootstrapped(surveyed);
     const nodes = nodesText(cluster, surveyed) + groupsText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates `main` if it does not exist.

@@ -72,6 +72,13 @@ describe("a deleted cluster", () => {
     expect(deletions()).toMatchObject(Array(3).fill({ eraseAt: api.now + weekMs }));
   });
 
+  test("reaches members that no first node names any more", async () => {
+    await api.sendJson("POST", "/v1/clusters/eu/members", { add: [{ region: "oc" }, { region: "oc" }] });
+    for (const id of [1, 2, 3]) api.nodes.loseStorage(`eu/${id}`);
+    expect(await remove(api.sibling())).toMatchObject({ status: 200 });
+    expect(api.nodes.deletions.get("eu/5")).toMatchObject({ eraseAt: api.now + weekMs });
+  });
+
   test("can be deleted again", async () => {
     for (let i = 0; i < 2; i += 1) {
       expect(await remove()).toMatchObject({ status: 200 });

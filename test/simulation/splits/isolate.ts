@@ -125,7 +125,8 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
   return {
     ...{ prepare: never, start: never, tellDeletion: never, socket: never, abort: never },
     witness: async () => world.plan.groups,
-    status: async ({ cluster, id }) => network.machine(cluster, id).status,
+    status: async ({ cluster, id }) =>
+      network.machines.find((one) => one.group === cluster && one.id === id)?.status ?? null,
     async ask(address, request, { knownIndex: index, knownRecoveryTerm: recoveryTerm, ...terms }) {
       // The simulation of one group covers late commands, and the clocks that they need.
       const sent = { ...request, beganAt: undefined };
