@@ -91,7 +91,8 @@ async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number, isListed: b
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return { isNew: false, groups };
-  const [first, ...others] = cluster.members;
+  // A node that is not empty may have voted. If it lost its storage now, another call would set it up again.
+  const [first, ...others] = empty;
   if (first !== undefined) await prepare(nodes, cluster, first);
   await Promise.all(others.map((member) => prepare(nodes, cluster, member)));
   await askWitness(nodes, cluster, groups);
@@ -125,8 +126,8 @@ async function askWitness(
 
 /**
  * Searches a group after all of its `known` members were found empty. It may have replaced them, so the first nodes are asked, and
- * then the next numbers. That goes one by one, because a call would place a later member in the wrong region. The survey is empty if
- * the group is lost. Null: the group is new, or its witness does not answer. `timeoutMs` is the limit of each step.
+ * then the next numbers. That goes one by one, because a call would place a later member in the wrong region. Also returns how many
+ * groups the cluster had at its bootstrap. Null: the group is new, or its witness does not answer.
  */
 export async function search(
   nodes: Nodes,
@@ -134,18 +135,25 @@ export async function search(
   known: readonly NodeAddress[],
   timeoutMs: number,
 ): Promise<{ readonly seen: Survey; readonly groups: number } | null> {
+  const stepMs = timeoutMs / NODES_MAX;
   // The witness comes first, because another caller may be setting the nodes up.
   const groups = hasWitness(group)
     ? await reachingAll(timeoutMs, askWitness(nodes, group), "").catch(nullIfProblem)
     : group.groups;
   if (groups === null) return null;
-  let seen = await survey(nodes, [...known, ...group.members], timeoutMs);
+  const asked = [...known, ...group.members];
+  let seen = await survey(nodes, asked, stepMs);
+  let isSure = true;
   const last = Math.max(...seen.found.keys());
   for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX; id += 1) {
-    const next = await survey(nodes, [{ cluster: group.name, id, region: "" }], timeoutMs);
-    if (next.found.get(id) !== "absent") seen = next;
+    const next = { cluster: group.name, id, region: "" };
+    const status = await statusOf(nodes, next, stepMs);
+    isSure &&= status !== "unreachable";
+    if (typeof status === "string") continue;
+    asked.push(next);
+    seen = await survey(nodes, asked, stepMs);
   }
-  return { seen, groups };
+  return { seen: isSure && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, groups };
 }
 
 /**
@@ -224,8 +232,8 @@ export interface Survey {
   /** The configuration in force at the leader; without a leader, the newest reported one. Null: no node reports any. */
   readonly configuration: Configuration | null;
   readonly configurationIndex: Index;
-  /** Only from `Router.survey`: all members have lost their storage. */
-  readonly isLost?: true;
+  /** Why all members are empty, if `Router.survey` has found that out: they were never set up, or have lost their storage. */
+  readonly emptiness?: "new" | "lost";
 }
 
 /** Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. */

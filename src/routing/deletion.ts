@@ -30,8 +30,8 @@ export async function deleteCluster(api: Api, call: Call, name: string): Promise
 
 /** The highest number that a node of this group ever had. Throws the problem `cluster-incomplete`. */
 async function lastIdIn(api: Api, call: Call, group: Cluster): Promise<number> {
-  const { statuses, isLost, limit } = await api.router.survey(call, group, leftMs({ api, call }) / 2);
-  if (statuses.length === 0 && !isLost)
+  const { statuses, emptiness, limit } = await api.router.survey(call, group, leftMs({ api, call }) / 2);
+  if (statuses.length === 0 && emptiness !== "lost")
     throw withLimit(
       new Problem("cluster-incomplete", `No node of the cluster ${group.name} answers.`),
       limit,

@@ -7,7 +7,7 @@ import type { Command } from "../log/types.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
 import type { Answer, Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../transport/protocol.ts";
-import { canRepeat } from "./attempts.ts";
+import { canRepeat, isGroupLost } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import type { Roster } from "./targets.ts";
@@ -147,8 +147,10 @@ export class Groups {
         // The group that refused has named its splits. A new isolate also learns so how many groups there are.
         if (isProblem(error, "moved")) continue;
         if (isProblem(error, "no-leader") && group.isSplitOff) await this.#askOrigin(call, group);
-        const mayGoOn = isRepeatable && isProblem(error, "outcome-unknown");
-        if (!mayGoOn || this.holder(cluster, name).group.name === group.name) throw error;
+        if (this.holder(cluster, name).group.name === group.name) throw error;
+        // The witness of a lost first group has told how many groups there are.
+        if (isGroupLost(error)) continue;
+        if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
         // The new group has all that the old one has done, so it can tell a duplicate.
         call = { ...call, mayHaveHappened: true };
       }

@@ -35,9 +35,6 @@ import type { Call, World } from "./world.ts";
 /** The time limit to wake a follower, ms. */
 const wakeMs = 1_000;
 
-/** How many steps of a search can wait for a node that hangs. */
-const searchSteps = 3;
-
 /**
  * Sends requests to the nodes of one group, one after the other, until one answers or the time is over. A command that
  * may have happened is sent again only if that can't make it happen twice. `Groups` finds the group of a log.
@@ -163,8 +160,8 @@ export class Router {
     if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
       return this.#create(call, cluster, attempts);
     if (!attempts.takeSearch(this.#roster.present(cluster).members.length)) return attempts.pause(isNamed);
-    const { isLost } = await this.survey(call, cluster, attempts.leftMs());
-    if (isLost) throw attempts.problem(groupLost(cluster.name));
+    const { emptiness } = await this.survey(call, cluster, attempts.leftMs());
+    if (emptiness === "lost") throw attempts.problem(groupLost(cluster.name));
   }
 
   /** Sets up a group of `main`, if it is new. If a node is lost, the others may still serve. */
@@ -192,13 +189,14 @@ export class Router {
   ): Promise<Survey> {
     const { members } = this.#roster.present(cluster);
     const first = await survey(call.nodes, members, timeoutMs, heard);
-    const found = isEmpty(first) ? await search(call.nodes, cluster, members, timeoutMs / searchSteps) : null;
-    if (found === null) return first;
+    // The nodes of a split that is only planned are empty too.
+    const isPlanned =
+      cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name);
+    if (!isEmpty(first) || isPlanned) return first;
+    const found = await search(call.nodes, cluster, members, timeoutMs);
+    if (found === null) return { ...first, emptiness: "new" };
     const { seen, groups } = found;
-    if (isEmpty(seen)) {
-      this.#roster.learnGroups(cluster, groups);
-      return { ...seen, isLost: true };
-    }
+    this.#roster.learnGroups(cluster, groups);
     const { configuration, configurationIndex, statuses } = seen;
     if (configuration !== null)
       this.#roster.learn(cluster, {

@@ -58,6 +58,12 @@ describe.each([
     expect(nodes.fleet.node(`${group}/1`).status()).toBeNull();
   });
 
+  test("a new Worker finds it although the next node is silent", async () => {
+    wipe(group);
+    nodes.down.add(`${group}/4`);
+    await expectFound([4, 5, 6]);
+  });
+
   test("a new Worker finds it after the members that they name have lost their storage", async () => {
     for (const node of [4, 5, 6]) {
       nodes.fleet.wipe(`${group}/${node}`);
@@ -99,6 +105,16 @@ describe("a removed node that has lost its storage, and names the members", () =
       problem(404, "node-not-found"),
     );
   });
+});
+
+test("a look at a group that is only planned calls no node that has no region yet", async () => {
+  nodes.fleet.passes = (_, to) => !to.startsWith("main~8");
+  nodes.fleet.ask("main/1", { kind: "read-index" });
+  nodes.fleet.ask("main/1", { kind: "split" });
+  const status = vi.spyOn(nodes, "status");
+  expect(await api.send("GET", "/v1/clusters/main?group=8")).toMatchObject(problem(404, "group-not-found"));
+  const asked = status.mock.calls.flatMap(([{ cluster, id }]) => (cluster === "main~8" ? id : []));
+  expect(asked).toEqual([1, 2, 3]);
 });
 
 test("a split ends if only an added node knows that a lost new node was replaced", async () => {

@@ -4,7 +4,7 @@ import * as z from "../../http/zod.ts";
 import { groupIdOf } from "../../log/slot.ts";
 import { partOf } from "../../raft/configuration.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
-import { isEmpty, membersFound, type Survey } from "../../routing/bootstrap.ts";
+import { membersFound, type Survey } from "../../routing/bootstrap.ts";
 import { deliverersOf, jurisdictionOf } from "../../routing/jurisdiction.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import { accountLimits, describeLimit } from "../../transport/account-limit.ts";
@@ -68,7 +68,7 @@ function stateOf(surveyed: Surveyed): Omit<GroupOutput, "id"> {
     asleep:
       leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
     storage_full: leader?.measures?.storageIsFull ?? false,
-    ...(surveyed.seen.isLost && { storage_lost: true }),
+    ...(surveyed.seen.emptiness === "lost" && { storage_lost: true }),
     ...growthOf(surveyed.seen),
     configuration: configuration && configurationOf({ configuration, configurationIndex }),
     members: membersSeen(surveyed),
@@ -99,7 +99,7 @@ function summaryOf(surveyed: Surveyed): GroupOutput {
 
 /** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
 export function assertBootstrapped(surveyed: readonly [Surveyed, ...Surveyed[]]): void {
-  if (surveyed.every(({ seen }) => isEmpty(seen) && !seen.isLost))
+  if (surveyed.every(({ seen }) => seen.emptiness === "new"))
     throw new Problem("cluster-not-found", `The cluster ${surveyed[0].group.name} is not bootstrapped yet.`);
 }
 

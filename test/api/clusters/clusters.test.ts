@@ -75,6 +75,16 @@ describe("bootstrap", () => {
     expect(late).toHaveBeenCalledTimes(4);
   });
 
+  test("prepares no node again, because that node may have voted and lost its storage meanwhile", async () => {
+    const start = api.nodes.start.bind(api.nodes);
+    const some = vi.spyOn(api.nodes, "start").mockImplementation(async (to) => to.id === 3 || start(to));
+    await put("main");
+    some.mockRestore();
+    const prepare = vi.spyOn(api.nodes, "prepare");
+    expect(await put("main")).toMatchObject({ status: 201 });
+    expect(prepare).not.toHaveBeenCalled();
+  });
+
   test("of a cluster that runs sets no lost node up again", async () => {
     await put("one");
     api.nodes.loseStorage("one/2");
@@ -223,10 +233,7 @@ describe("a group whose nodes have all lost their storage", () => {
       await api.send("DELETE", `/v1/clusters/main/members/1?group=${id}`);
       api.nodes.loseStorage(`${other}/1`);
       wipe(lost);
-      const fresh = api.sibling();
-      // This request learns the number of groups.
-      await fresh.send("GET", "/v1/clusters");
-      expect(await fresh.send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
+      expect(await api.sibling().send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
     },
   );
 
