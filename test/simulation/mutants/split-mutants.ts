@@ -52,7 +52,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: splits,
     original: "hasSlot(slots, slotOfLife(life))",
     fault: "hasSlot(slots, slotOf(life.name))",
-    seed: 52,
+    seed: 53,
   },
   {
     name: "split: a forced recovery ignores an open plan",
@@ -108,7 +108,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/log/decide.ts",
     original: "slotToStore(command.name, home)",
     fault: "{}",
-    seed: 17,
+    seed: 22,
   },
   {
     name: "split: the step is written before all members hold the plan",
@@ -207,5 +207,19 @@ export const splitMutants: readonly SplitMutant[] = [
     original: "(cut.recoveryTerm ?? 0) >= recoveryTerm",
     fault: "true",
     seed: 456,
+  },
+  {
+    name: "split: a sign takes part in consensus",
+    file: "src/node/node.ts",
+    original: "this.#member === null || this.#isSign",
+    fault: "this.#member === null",
+    seed: 73,
+  },
+  {
+    name: "split: the old leader calls no added member",
+    file: splitter,
+    original: "of this.#toCall(split)",
+    fault: "of this.#contacts",
+    seed: 740223,
   },
 ];

@@ -1,14 +1,17 @@
 import { groupNameAt } from "../../../src/log/slot.ts";
 import {
   bootstrapIdentity,
+  type Identity,
   isJoint,
   isMember,
+  isSameIdentity,
   membersOf,
   votersOf,
 } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { inIdentity } from "../../../src/routing/cluster.ts";
 import type { Answer, Request } from "../../../src/transport/protocol.ts";
+import type { Status } from "../../../src/transport/status.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
@@ -16,6 +19,8 @@ import type { SplitWorld } from "./world.ts";
 
 /** The operator plans no split beyond this many groups, so that each group still gets a good part of the events. */
 const groupsMax = 5;
+
+type Placed = Pick<Identity, "configuration" | "configurationIndex">;
 
 /** Splits groups, cancels splits, moves leaders, changes members and forces recoveries. */
 export class Operator {
@@ -27,6 +32,8 @@ export class Operator {
   readonly #shrunk = new Set<string>();
   /** Whether a forced recovery is under way. */
   isRecovering = false;
+  /** Called at the end of a forced recovery, before the signs are left. */
+  onRecovered: () => void = () => {};
 
   constructor(world: SplitWorld, network: Network) {
     this.#world = world;
@@ -130,21 +137,30 @@ export class Operator {
     machine.wipe();
   }
 
-  /** Sets a former first node up again to name the members, as `leaveSigns` does, if a new Worker could not find them otherwise. */
-  #leaveSign({ group, regions, configuration, configurationIndex }: Ledger): void {
-    const { groups } = this.#world.plan;
+  /** Does what `leaveSigns` does: it sets up each first node that is no member, has no storage, and can be reached. */
+  #leaveSigns(group: string, regions: readonly string[], placed: Placed): void {
+    for (const sign of regions.map((_, place) => this.#network.machine(group, place + 1))) {
+      if (isMember(placed.configuration, sign.id) || sign.status !== null || sign.isLost) continue;
+      this.#world.marks.count("reached: a sign was left");
+      sign.hire(this.#identity(group, sign.id, regions, placed));
+    }
+  }
+
+  #identity(group: string, id: NodeId, regions: readonly string[], placed: Placed): Identity {
+    const { configuration, configurationIndex } = placed;
+    const first = { ...bootstrapIdentity(group, id, regions), ...inIdentity(this.#world.plan.groups) };
+    return { ...first, region: regions[id - 1] ?? "weur", configuration, configurationIndex };
+  }
+
+  /** A disaster may leave no first node, and then no new Worker finds the group. So a former one comes back empty, and gets a sign. */
+  #keepFindable(ledger: Ledger): void {
+    const { group, regions, configuration } = ledger;
     const first = regions.map((_, place) => this.#network.machine(group, place + 1));
-    const sign = first.find(({ id }) => !isMember(configuration, id));
-    if (sign === undefined || first.some((one) => one.isStarted && !one.isLost)) return;
-    this.#world.marks.count("reached: a sign was left");
-    sign.wipe();
-    sign.revive();
-    sign.hire({
-      ...bootstrapIdentity(group, sign.id, regions),
-      ...inIdentity(groups),
-      configuration,
-      configurationIndex,
-    });
+    const former = first.find(({ id }) => !isMember(configuration, id));
+    if (former === undefined || first.some((one) => one.isStarted && !one.isLost)) return;
+    former.wipe();
+    former.revive();
+    this.#leaveSigns(group, regions, ledger);
   }
 
   /** Lets all nodes of a new group lose their storage, mostly after it has served. The release must still wait for the node `late`. */
@@ -181,7 +197,7 @@ export class Operator {
     const { hasDisasters } = this.#world.plan;
     for (const ledger of this.#network.oracle.ledgers) {
       const { group, from, parent, configuration } = ledger;
-      if (hasDisasters) this.#leaveSign(ledger);
+      if (hasDisasters) this.#keepFindable(ledger);
       else if (!this.#wiped.has(group)) continue;
       const isDead = (id: NodeId): boolean => this.#network.machine(group, id).isDead;
       const lacksMajority = (ids: readonly NodeId[]): boolean =>
@@ -209,23 +225,37 @@ export class Operator {
   /** Replaces a voter, or only adds or removes one. No group shrinks to one voter, which could go on after it is lost. */
   replace(leader: Machine, old: NodeId): void {
     if (leader.status === null || leader.isLost) return;
-    const { random, plan } = this.#world;
+    const { random } = this.#world;
     const { configuration, configurationIndex, commitIndex, identity } = leader.status;
     if (configurationIndex > commitIndex || isJoint(configuration) || configuration.learners.length > 0)
       return;
     const { length } = configuration.voters;
-    const peers = this.#network.machines.filter(({ group }) => group === leader.group);
-    const id = Math.max(configuration.nextId, ...peers.map((peer) => peer.id + 1));
-    const add =
-      length > 2 && !this.#wiped.has(leader.group) && random.chance(0.2) ? [] : [{ id, region: "weur" }];
-    const remove = length < 3 || (length === 3 && add.length > 0 && random.chance(0.1)) ? [] : [old];
-    const hired = { ...bootstrapIdentity(leader.group, id, identity.regions), ...inIdentity(plan.groups) };
-    if (add.length === 0) this.#shrunk.add(leader.group);
-    else
-      this.#network
-        .machine(leader.group, id)
-        .hire({ ...hired, region: "weur", configuration, configurationIndex });
+    const adds = length <= 2 || this.#wiped.has(leader.group) || !random.chance(0.2);
+    const remove = length < 3 || (length === 3 && adds && random.chance(0.1)) ? [] : [old];
+    const add = adds ? [{ id: this.#hire(leader.status), region: "weur" }] : [];
+    if (!adds) this.#shrunk.add(leader.group);
+    this.#leaveSigns(leader.group, identity.regions, leader.status);
     this.#ask(leader, { kind: "members", change: { add, remove, expectedIndex: configurationIndex } });
+  }
+
+  /**
+   * Sets up a node to add, and returns its number. With turnover it is the first one from `nextId` on that has no other identity, as in
+   * `setUpEach`. So a number can come again after a forced recovery. In other runs no node has had the number.
+   */
+  #hire(status: Status): NodeId {
+    const { cluster: group, regions } = status.identity;
+    const peers = this.#network.machines.filter((one) => one.group === group);
+    const isTaken = ({ id, status: own, isLost }: Machine): boolean =>
+      isLost || (own !== null && !isSameIdentity(own.identity, this.#identity(group, id, regions, status)));
+    let id = status.configuration.nextId;
+    if (!this.#world.plan.hasTurnover) id = Math.max(id, ...peers.map((peer) => peer.id + 1));
+    while (isTaken(this.#network.machine(group, id))) id += 1;
+    const machine = this.#network.machine(group, id);
+    if (machine.status === null && peers.includes(machine))
+      this.#world.marks.count("reached: a number was used again");
+    machine.revive();
+    machine.hire(this.#identity(group, id, regions, status));
+    return id;
   }
 
   /** Outside of disasters, a group loses its majority at most once in a run. */
@@ -282,7 +312,9 @@ export class Operator {
       const configuration = survivor.status?.configuration ?? ledger.configuration;
       this.isRecovering &&= ledger.configuration.recoveryTerm === recoveryTerm;
       if (!this.isRecovering) {
-        if (world.plan.hasDisasters) this.#leaveSign(ledger);
+        if (world.plan.hasDisasters) this.#keepFindable(ledger);
+        this.onRecovered();
+        this.#leaveSigns(ledger.group, ledger.regions, ledger);
         return;
       }
       world.scheduler.after(world.timeoutMs, again);

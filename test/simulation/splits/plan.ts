@@ -18,16 +18,22 @@ export interface SplitPlan extends Plan {
   readonly losesMajority: boolean;
   /** Whether splits meet several forced recoveries, with losses of storage beside them (`disaster.ts`). */
   readonly hasDisasters: boolean;
+  /** Whether members change while one is away, and former members lose their storage (`turnover.ts`). */
+  readonly hasTurnover: boolean;
   /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two lives. */
   readonly decay: "wipe" | "damage" | null;
   /** The most bytes that pad a record. */
   readonly paddingMax: number;
 }
 
-/** A quarter of the plans that lose a majority have disasters. That is drawn from a stream of its own, so it changes no other plan. */
+/**
+ * A quarter of the plans that lose a majority have disasters, and an eighth of the others have turnover. Each is drawn from a stream
+ * of its own, so it changes no other plan.
+ */
 export function drawSplitPlan(seed: number): SplitPlan {
   const plan = drawMildPlan(seed);
-  if (!plan.losesMajority || !new Random(seed ^ 0xd169).chance(0.25)) return plan;
+  if (!plan.losesMajority || !new Random(seed ^ 0xd169).chance(0.25))
+    return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
   const regions = ["weur", "enam", "apac"];
   return { ...plan, hasDisasters: true, nodes: regions.length, regions, decay: null };
 }
@@ -64,6 +70,7 @@ function drawMildPlan(seed: number): SplitPlan {
     ambush: random.pick([0.2, 0.5, 0.8]),
     losesMajority: random.chance(0.4),
     hasDisasters: false,
+    hasTurnover: false,
     decay: seed % 4 === 3 ? random.pick(["wipe", "wipe", "damage"] as const) : null,
     paddingMax: cause === "storage" ? 700 : 24,
   };

@@ -10,6 +10,7 @@ import { Finale } from "./finale.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Network } from "./network.ts";
 import { Operator } from "./operator.ts";
+import { Turnover } from "./turnover.ts";
 import { SplitWorld } from "./world.ts";
 
 /** Runs a cluster whose groups split, with its clients and faults, for about `events` events. Then heals it and judges. */
@@ -53,6 +54,7 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
   operator.start();
   const nemesis = new Nemesis(world, network, operator);
   nemesis.start();
+  if (world.plan.hasTurnover) new Turnover(world, network, operator).start();
   await world.runUntil(() => world.scheduler.events >= events && !nemesis.disaster.isUnderWay);
   let isOver = false;
   const finale = new Finale(ground, operator).run().then(() => {

@@ -1,0 +1,110 @@
+import { isMember, votersOf } from "../../../src/raft/configuration.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
+import type { Ledger } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
+import type { Barrier, Network } from "./network.ts";
+import type { Operator } from "./operator.ts";
+import type { SplitWorld } from "./world.ts";
+
+/** Replaces members while one of them is away, and lets former members lose their storage. */
+export class Turnover {
+  readonly #world: SplitWorld;
+  readonly #network: Network;
+  readonly #operator: Operator;
+
+  constructor(world: SplitWorld, network: Network, operator: Operator) {
+    this.#world = world;
+    this.#network = network;
+    this.#operator = operator;
+  }
+
+  start(): void {
+    const world = this.#world;
+    world.repeat(2 * world.timeoutMs, () => this.#wipeFormer());
+    this.#operator.onRecovered = () => this.#wipeFormer();
+    world.spawn(this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const world = this.#world;
+    for (await this.#pause(6); !world.healed; await this.#pause(6)) {
+      const ledger = world.random.pick(this.#network.oracle.ledgers);
+      if (ledger.configuration.voters.length >= 3) await this.#leaveBehind(ledger);
+      else
+        for (const leader of this.#operator.leadersOf(ledger.group))
+          this.#operator.replace(leader, leader.id);
+    }
+  }
+
+  /** A voter misses some changes. Then it is replaced, or it alone survives. At its return it reaches the former members first. */
+  async #leaveBehind(ledger: Ledger): Promise<void> {
+    const { random } = this.#world;
+    const { group } = ledger;
+    const away = this.#network.machine(group, random.pick(ledger.configuration.voters));
+    let isBack = false;
+    const isFar = (one: Machine): boolean => !isBack || isMember(ledger.configuration, one.id);
+    const barrier: Barrier = (from, to) => (from === away && isFar(to)) || (to === away && isFar(from));
+    this.#world.marks.count("fault: a voter is away while members change");
+    this.#world.say(() => `${away.name} is away`);
+    this.#network.barriers.add(barrier);
+    for (let left = random.pick([1, 1, 2]); left > 0; left -= 1) {
+      const others = ledger.configuration.voters.filter((id) => id !== away.id);
+      if (others.length > 0) await this.#replace(ledger, random.pick(others));
+    }
+    if (random.chance(0.5)) this.#operator.loseMajority(group, away);
+    if (!this.#operator.isRecovering) await this.#replace(ledger, away.id);
+    isBack = true;
+    await this.#pause(8);
+    this.#network.barriers.delete(barrier);
+  }
+
+  async #replace(ledger: Ledger, id: NodeId): Promise<void> {
+    for (let tries = 0; tries < 12 && !this.#world.healed && isMember(ledger.configuration, id); tries += 1) {
+      for (const leader of this.#operator.leadersOf(ledger.group)) this.#operator.replace(leader, id);
+      await this.#pause(1);
+    }
+    this.#wipeFormer();
+  }
+
+  /**
+   * Strikes nodes that were removed or given up, and signs. Their objects can be called again afterwards. A group is spared while
+   * a new node pulls from it: if all its sources are gone, such a node never hears of a cancellation.
+   */
+  #wipeFormer(): void {
+    const { machines, oracle } = this.#network;
+    const pullers = machines.filter((one) => !one.isStarted && !one.isDead && !one.isLost);
+    for (const ledger of oracle.ledgers) {
+      const { group, configuration } = ledger;
+      if (
+        this.#operator.isRecovering ||
+        pullers.some(({ status }) => status?.identity.origin?.group === group)
+      )
+        continue;
+      for (const machine of machines.filter((one) => one.group === group && one.isStarted)) {
+        const { id, isLost } = machine;
+        const isFormer = !isMember(configuration, id) && (id < configuration.nextId || isLost);
+        if (!isFormer || !this.#isFoundWithout(machine, ledger)) continue;
+        if (!this.#world.strikes(0.5, "storage lost, former member")) continue;
+        machine.wipe();
+        machine.revive();
+      }
+    }
+  }
+
+  /** Whether a new Worker gets from the first nodes to the leader. Nothing helps a group whose last pointer is gone. */
+  #isFoundWithout(gone: Machine, { group, regions, configuration }: Ledger): boolean {
+    const known = new Set(regions.map((_, place) => place + 1));
+    for (const id of known) {
+      const one = this.#network.machine(group, id);
+      if (one === gone || one.isLost || one.status?.phase !== "started") continue;
+      for (const member of votersOf(one.status.configuration)) known.add(member);
+      if (one.status.role === "leader" && configuration.voters.includes(id)) return true;
+    }
+    return false;
+  }
+
+  #pause(timeoutsMax: number): Promise<void> {
+    const { random, timeoutMs } = this.#world;
+    return this.#world.sleep((0.2 + 0.8 * random.float()) * timeoutsMax * timeoutMs);
+  }
+}
