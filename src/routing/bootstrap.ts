@@ -127,20 +127,21 @@ async function askWitness(
 /**
  * Searches a group after all of its `known` members were found empty. It may have replaced them, so the first nodes are asked, and
  * then the next numbers. That goes one by one, because a call would place a later member in the wrong region. Also returns how many
- * groups the cluster had at its bootstrap. Null: the group is new, or its witness does not answer.
+ * groups the cluster had at its bootstrap. `new`: the group was never set up. Null: its witness does not answer.
  */
 export async function search(
   nodes: Nodes,
   group: Cluster,
   known: readonly NodeAddress[],
   timeoutMs: number,
-): Promise<{ readonly seen: Survey; readonly groups: number } | null> {
+): Promise<{ readonly seen: Survey; readonly groups: number } | "new" | null> {
   const stepMs = timeoutMs / NODES_MAX;
   // The witness comes first, because another caller may be setting the nodes up.
+  const witnessed = askWitness(nodes, group).then((groups) => groups ?? ("new" as const));
   const groups = hasWitness(group)
-    ? await reachingAll(timeoutMs, askWitness(nodes, group), "").catch(nullIfProblem)
+    ? await reachingAll(timeoutMs, witnessed, "").catch(nullIfProblem)
     : group.groups;
-  if (groups === null) return null;
+  if (typeof groups !== "number") return groups;
   const asked = [...known, ...group.members];
   let seen = await survey(nodes, asked, stepMs);
   let isSure = true;

@@ -194,7 +194,8 @@ export class Router {
       cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name);
     if (!isEmpty(first) || isPlanned) return first;
     const found = await search(call.nodes, cluster, members, timeoutMs);
-    if (found === null) return { ...first, emptiness: "new" };
+    if (found === null) return first;
+    if (found === "new") return { ...first, emptiness: found };
     const { seen, groups } = found;
     this.#roster.learnGroups(cluster, groups);
     const { configuration, configurationIndex, statuses } = seen;

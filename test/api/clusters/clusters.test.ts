@@ -255,13 +255,14 @@ describe("a group whose nodes have all lost their storage", () => {
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
   });
 
-  test("is not set up again while its witness is silent", async () => {
+  test("is not set up again, and not called new, while its witness is silent", async () => {
     await put("main");
     wipe("main");
     api.nodes.down.add("main/0");
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject(problem(503, "no-leader"));
     expect(await put("main")).toMatchObject(problem(503, "cluster-incomplete"));
     expect(await api.nodes.status({ cluster: "main", id: 1, region: "" })).toBeNull();
+    expect(await api.send("GET", "/v1/clusters/main")).toMatchObject({ status: 200, json: { leader: null } });
   });
 
   test.each(
