@@ -155,7 +155,7 @@ export class Attempts {
     await this.#world.sleep(Math.max(0, Math.min(backoffMs, this.leftMs())));
   }
 
-  /** The problem that all attempts result in. `known` says more than the last failure. */
+  /** The problem that all attempts result in. `known` replaces the problem of the last failure. */
   problem(known?: Problem): Problem {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
     if (this.#limit !== undefined) return limitReached(this.#limit);

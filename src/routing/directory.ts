@@ -81,12 +81,12 @@ export class Directory {
   }
 
   /**
-   * Finds a cluster through its own nodes, if the catalogue is lost for good: else its records would be out of reach too. A deleted
-   * node does not answer. Throws `error`, which is why the catalogue can't be read, in all other cases.
+   * Finds a cluster through its own nodes, if `error` says that the catalogue is lost for good. Otherwise the cluster's records
+   * would be out of reach too. A deleted cluster is not found, because its nodes don't answer. Throws `error` if it finds nothing.
    */
   async #withoutMain({ nodes }: Call, name: string, error: unknown): Promise<Listed> {
     if (!isGroupLost(error)) throw error;
-    // One after the other, because a call creates an object, and this one knows no region.
+    // One after the other, because each call may create an object, and no region is known for it.
     for (const id of [1, 2, 3]) {
       const found = await statusOf(nodes, { cluster: name, id, region: "" }, nodeMs);
       if (typeof found === "string") continue;

@@ -50,7 +50,7 @@ export function distance(region: string, from: Place): number {
   return latitude + Math.cos(radians(to.latitude)) * Math.cos(radians(from.latitude)) * longitude;
 }
 
-/** The nearest other region. It is in the same jurisdiction. */
+/** The nearest other region. For a region of a jurisdiction, it is in that jurisdiction too. */
 export function neighbourOf(region: string): string {
   if (!isRegion(region)) return region;
   const far = (other: Region): number => distance(other, places[region]);

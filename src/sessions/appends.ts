@@ -61,7 +61,7 @@ export class AppendQueue {
   readonly #logs = new Map<string, Waiting[]>();
   /**
    * The logs whose appends got `moved`, the oldest first. Such a log can come back, if its split is cancelled. Its later appends
-   * must not be stored then, because the client has still to send the refused one again. Checksums stand for the names, which may
+   * must not be stored then, because the client still has to send the refused one again. Checksums stand for the names, which may
    * be long: a wrong `moved` only costs a new session.
    */
   readonly #moved = new Set<number>();

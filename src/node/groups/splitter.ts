@@ -258,7 +258,7 @@ export class Splitter {
     return isReplaced || answer?.state === "born";
   }
 
-  /** The members of the new group, by each node that has named them in its last answer. */
+  /** The members of the new group: one list for each node whose last answer has named them. */
   get #members(): readonly (readonly NodeId[])[] {
     return [...this.#contacts, ...this.#added].flatMap(({ answer }) =>
       answer?.members ? [answer.members] : [],
