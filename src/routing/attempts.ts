@@ -23,7 +23,7 @@ export const clusterDeleted = (cluster: string): Problem =>
 
 /** The problem for a group whose members have all lost their storage. Its cause tells it from a group that only has no leader now. */
 export function groupLost(group: string): Problem {
-  const detail = `All nodes of ${group} have lost their storage. Restore a backup.`;
+  const detail = `All nodes of ${group} have lost their storage. \`timberline status\` says what to do.`;
   return new Problem("no-leader", detail, { cause: new Problem("node-lost", detail) });
 }
 

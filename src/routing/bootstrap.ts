@@ -1,5 +1,5 @@
 import { within } from "../http/body.ts";
-import { nullIfProblem, Problem } from "../http/problem.ts";
+import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import {
@@ -124,37 +124,38 @@ async function askWitness(
   return nodes.witness({ ...first, region: neighbourOf(first.region) }, groups);
 }
 
+/** How long a search waits for one node, ms. It is not the caller's time limit: a search must not pass a node that is only slow. */
+const searchStepMs = 3_000;
+
+/** A search ends at this many silent nodes. They may be all the members, and the numbers after them unused. */
+const silentMax = 3;
+
 /**
  * Searches a group after all of its `known` members were found empty. It may have replaced them, so the first nodes are asked, and
  * then the next numbers. That goes one by one, because a call would place a later member in the wrong region. Also returns how many
- * groups the cluster had at its bootstrap. `new`: the group was never set up. Null: its witness does not answer.
+ * groups the cluster had at its bootstrap. `new`: the group was never set up. Throws `TransportError` if its witness does not answer.
  */
 export async function search(
   nodes: Nodes,
   group: Cluster,
   known: readonly NodeAddress[],
-  timeoutMs: number,
-): Promise<{ readonly seen: Survey; readonly groups: number } | "new" | null> {
-  const stepMs = timeoutMs / NODES_MAX;
+): Promise<{ readonly seen: Survey; readonly groups: number } | "new"> {
   // The witness comes first, because another caller may be setting the nodes up.
-  const witnessed = askWitness(nodes, group).then((groups) => groups ?? ("new" as const));
-  const groups = hasWitness(group)
-    ? await reachingAll(timeoutMs, witnessed, "").catch(nullIfProblem)
-    : group.groups;
-  if (typeof groups !== "number") return groups;
+  const groups = hasWitness(group) ? await askWitness(nodes, group) : group.groups;
+  if (groups === null) return "new";
   const asked = [...known, ...group.members];
-  let seen = await survey(nodes, asked, stepMs);
-  let isSure = true;
+  let seen = await survey(nodes, asked, searchStepMs);
+  let silent = 0;
   const last = Math.max(...seen.found.keys());
-  for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX; id += 1) {
+  for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX && silent < silentMax; id += 1) {
     const next = { cluster: group.name, id, region: "" };
-    const status = await statusOf(nodes, next, stepMs);
-    isSure &&= status !== "unreachable";
+    const status = await statusOf(nodes, next, searchStepMs);
+    if (status === "unreachable") silent += 1;
     if (typeof status === "string") continue;
     asked.push(next);
-    seen = await survey(nodes, asked, stepMs);
+    seen = await survey(nodes, asked, searchStepMs);
   }
-  return { seen: isSure && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, groups };
+  return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, groups };
 }
 
 /**
@@ -193,9 +194,10 @@ const signTimeoutMs = 1_000;
  */
 export async function leaveSigns(
   nodes: Nodes,
-  { members, regions, groups }: Cluster,
+  group: Cluster,
   placed: Pick<Identity, "configuration" | "configurationIndex">,
 ): Promise<void> {
+  const { members, regions, groups } = group;
   const former = members.filter(({ id }) => !isMember(placed.configuration, id));
   const sign = async (node: NodeAddress): Promise<void> => {
     if ((await statusOf(nodes, node, signTimeoutMs)) !== "absent") return;
@@ -203,8 +205,11 @@ export async function leaveSigns(
     await nodes.prepare(node, { ...node, ...inIdentity(groups), regions, configuration, configurationIndex });
     await nodes.start(node);
   };
-  // One sign is enough, and the next change of members tries again.
-  await Promise.allSettled(former.map(sign));
+  // The witness may have lost its storage too. The next change of members tries all of this again.
+  await Promise.allSettled([
+    ...former.map(sign),
+    reachingAll(signTimeoutMs, askWitness(nodes, group, groups), ""),
+  ]);
 }
 
 /** The problem for a cluster that exists with other regions, or with another number of groups. */

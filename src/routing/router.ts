@@ -1,4 +1,4 @@
-import { Problem } from "../http/problem.ts";
+import { nullIfProblem, Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import type { OutcomeOf } from "../log/outcome.ts";
 import { clusterNameOf } from "../log/slot.ts";
@@ -25,7 +25,7 @@ import type {
 import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { Attempts, canRepeat, failureProblem, groupLost } from "./attempts.ts";
-import { bootstrap, isEmpty, type Survey, search, survey } from "./bootstrap.ts";
+import { bootstrap, isEmpty, reachingAll, type Survey, search, survey } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
@@ -187,26 +187,28 @@ export class Router {
     timeoutMs: number,
     heard?: (status: Status) => void,
   ): Promise<Survey> {
-    const { members } = this.#roster.present(cluster);
-    const first = await survey(call.nodes, members, timeoutMs, heard);
-    // The nodes of a split that is only planned are empty too.
-    const isPlanned =
-      cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name);
-    if (!isEmpty(first) || isPlanned) return first;
-    const found = await search(call.nodes, cluster, members, timeoutMs);
-    if (found === null) return first;
+    const until = this.#world.now() + timeoutMs;
+    const first = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, heard);
+    const found = isEmpty(first) ? await this.#search(call, cluster, until - this.#world.now()) : null;
     if (found === "new") return { ...first, emptiness: found };
-    const { seen, groups } = found;
-    this.#roster.learnGroups(cluster, groups);
-    const { configuration, configurationIndex, statuses } = seen;
-    if (configuration !== null)
-      this.#roster.learn(cluster, {
-        members: votersIn(configuration),
-        configurationIndex,
-        recoveryTerm: configuration.recoveryTerm,
-      });
-    for (const status of statuses) heard?.(status);
-    return seen;
+    for (const status of found?.statuses ?? []) heard?.(status);
+    const { configuration, configurationIndex } = found ?? first;
+    if (configuration !== null) {
+      const { recoveryTerm } = configuration;
+      this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex, recoveryTerm });
+    }
+    return found ?? first;
+  }
+
+  /** As `search`. Null: it has not ended in time, or the group is only planned, so that its nodes must be empty. */
+  async #search({ nodes }: Call, cluster: Cluster, timeoutMs: number): Promise<Survey | "new" | null> {
+    if (cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name))
+      return null;
+    const searching = search(nodes, cluster, this.#roster.present(cluster).members);
+    const found = await reachingAll(timeoutMs, searching, "").catch(nullIfProblem);
+    if (found === null || found === "new") return found;
+    this.#roster.learnGroups(cluster, found.groups);
+    return found.seen;
   }
 
   /**

@@ -178,7 +178,7 @@ function stopped({ configuration, leader, members, storageLost }: Group): Health
   if (storageLost)
     return {
       level: "down",
-      text: "All nodes have lost their storage, so waiting does not help. Restore a backup: see `timberline restore --help`.",
+      text: "All nodes have lost their storage, so waiting does not help. Unless a split is in doubt, restore a backup: see `timberline restore --help`.",
     };
   if (configuration === null)
     return {

@@ -93,7 +93,8 @@ export class FakeNodes implements Nodes {
   readonly membership = new FakeMembership();
   /** Nodes that sleep, as `cluster/id`. */
   readonly asleep = new Set<string>();
-  readonly #witnessed = new Map<string, number>();
+  /** What the witness of each group has. */
+  readonly witnessed = new Map<string, number>();
   readonly #nodes = new Map<string, FakeNode>();
   readonly #logs = new Map<string, Storage>();
 
@@ -166,8 +167,8 @@ export class FakeNodes implements Nodes {
 
   async witness({ cluster }: NodeAddress, groups: number | null): Promise<number | null> {
     if (this.down.has(`${cluster}/0`)) throw new TransportError("down");
-    if (groups !== null) this.#witnessed.set(cluster, groups);
-    return this.#witnessed.get(cluster) ?? null;
+    if (groups !== null) this.witnessed.set(cluster, groups);
+    return this.witnessed.get(cluster) ?? null;
   }
 
   async tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null> {

@@ -64,6 +64,23 @@ describe.each([
     await expectFound([4, 5, 6]);
   });
 
+  test("a new Worker calls no unused number while all members are silent", async () => {
+    wipe(group);
+    for (const node of [4, 5, 6]) nodes.down.add(`${group}/${node}`);
+    const status = vi.spyOn(nodes, "status");
+    expect(await nodes.isolate().read(name)).toMatchObject(problem(503, "no-leader"));
+    expect(Math.max(...status.mock.calls.map(([to]) => to.id))).toBe(6);
+  });
+
+  test("a new Worker finds it through a sign that was never started", async () => {
+    wipe(group);
+    vi.spyOn(nodes, "start").mockImplementation(
+      async (to) => to.id <= 3 || nodes.fleet.node(`${group}/${to.id}`).start(),
+    );
+    await replace(id, 4);
+    await expectFound([5, 6, 7]);
+  });
+
   test("a new Worker finds it after the members that they name have lost their storage", async () => {
     for (const node of [4, 5, 6]) {
       nodes.fleet.wipe(`${group}/${node}`);

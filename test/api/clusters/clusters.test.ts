@@ -277,6 +277,14 @@ describe("a group whose nodes have all lost their storage", () => {
     expect(witness.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
   });
 
+  test("is not set up again after its witness was lost, if the members have changed since", async () => {
+    await put("main");
+    api.nodes.witnessed.clear();
+    await api.send("DELETE", "/v1/clusters/main/members/3");
+    wipe("main");
+    expect(await put("main")).toMatchObject(problem(503, "node-lost"));
+  });
+
   test("has a witness before any node starts", async () => {
     const start = vi.spyOn(api.nodes, "start");
     vi.spyOn(api.nodes, "witness")
