@@ -27,6 +27,7 @@ import {
   becomeFollower,
   committedConfiguration,
   lastIndexWithTermAtMost,
+  lowestMark,
   resetElectionDeadline,
   type State,
   termAt,
@@ -145,6 +146,10 @@ export function isHeard(state: State, message: Message): boolean {
   const isLeaders = message.type === "AppendEntries" || message.type === "InstallSnapshot";
   const isLeaving = isLeaders && configurationIndex > base.index;
   const { recoveryTerm, configurationIndex: index } = message;
+  // The sender may have been added by a change that replaces this node's uncommitted one.
+  const isUnknown =
+    configurationIndex > state.commitIndex && message.from >= committedConfiguration(state).nextId;
+  if (isUnknown && compareMarks({ recoveryTerm, index }, lowestMark(state)) > 0) return true;
   const newer = compareMarks({ recoveryTerm, index }, markOf(state));
   return newer > 0 || (isLeaving && newer === 0);
 }

@@ -1,4 +1,10 @@
-import { assertReadable, type Configuration, decodeConfiguration } from "./configuration.ts";
+import {
+  assertReadable,
+  type Configuration,
+  type ConfigurationMark,
+  decodeConfiguration,
+  markOf,
+} from "./configuration.ts";
 import type { Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import type { ConfirmedRead, SnapshotWrite } from "./ready.ts";
@@ -211,6 +217,17 @@ export function configurationBefore(state: State): Configuration {
  */
 export function committedConfiguration(state: State): Configuration {
   return state.configurationIndex <= state.commitIndex ? state.configuration : configurationBefore(state);
+}
+
+/**
+ * The lowest mark that the configuration in force, or any that replaces it, can have. The index of an uncommitted one proves nothing:
+ * another leader may have committed several newer ones at lower indexes.
+ */
+export function lowestMark(state: State): ConfigurationMark {
+  const { configurationIndex, commitIndex, base } = state;
+  if (configurationIndex <= Math.max(commitIndex, base.index)) return markOf(state);
+  const before = configurationAt(state, toIndex(configurationIndex - 1));
+  return { ...markOf(state), index: toIndex(before.index + 1) };
 }
 
 function configurationAt({ log, base }: State, upTo: Index): PlacedConfiguration {

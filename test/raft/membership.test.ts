@@ -503,6 +503,23 @@ describe("the configuration in force", () => {
     expect(cluster.node(4).state.configurationIndex).toBe(leader.state.configurationIndex);
   });
 
+  test("that was never committed does not keep a node from hearing new members, even if its index is higher than theirs", () => {
+    const { cluster, leader } = led(5, 3);
+    cluster.partition([1], [2, 3, 4, 5]);
+    leader.propose(..."abcdefgh");
+    leader.change({ remove: [2] });
+    const second = cluster.elect(2);
+    cluster.heartbeat(second);
+    second.change({ add: [4, 5], remove: [2, 3] });
+    cluster.pass(5 * timeout);
+    expect(cluster.leader.state.configuration).toMatchObject({ voters: [1, 4, 5], outgoing: [] });
+    expect(leader.state.configurationIndex).toBeGreaterThan(cluster.leader.state.configurationIndex);
+    for (const id of [2, 3, 5]) cluster.node(id).crash();
+    cluster.heal();
+    cluster.pass(10 * timeout);
+    expect([cluster.leader.id, votersOf(leader)]).toEqual([4, [1, 4, 5]]);
+  });
+
   test("of an older log does not keep a quorum of the newest from electing a node that it does not contain", () => {
     // {1, 2, 3} became {1, 2, 4}. Node 2 has heard of neither step, and node 1, which led, is gone.
     const { cluster, leader } = led(4, 3);
