@@ -5,14 +5,13 @@ import {
   type Identity,
   isMember,
   isSameIdentity,
-  markOf,
   membersOf,
   partOf,
   votersIn,
 } from "../raft/configuration.ts";
 import { newestFormat } from "../raft/format.ts";
 import type { Message } from "../raft/messages.ts";
-import { committedConfiguration } from "../raft/state.ts";
+import { committedConfiguration, lowestMark } from "../raft/state.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
 import type {
@@ -86,13 +85,13 @@ export class Node {
   /**
    * The members to ask, if their configuration is newer than the caller's; else null. A configuration that is never committed
    * does no harm: it also names the voters of the previous configuration, unless a committed joint configuration has already
-   * removed them.
+   * removed them. And its mark hides no later one.
    */
   membersAfter(known: ConfigurationMark): Members | null {
     const state = this.#member?.raft.state;
     if (state === undefined) return null;
     const { configuration } = state;
-    const { recoveryTerm, index: configurationIndex } = markOf(state);
+    const { recoveryTerm, index: configurationIndex } = lowestMark(state);
     if (compareMarks({ recoveryTerm, index: configurationIndex }, known) <= 0) return null;
     return { members: votersIn(configuration), configurationIndex, recoveryTerm };
   }

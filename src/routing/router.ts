@@ -4,7 +4,7 @@ import type { OutcomeOf } from "../log/outcome.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
 import { votersIn } from "../raft/configuration.ts";
-import type { NodeId } from "../raft/types.ts";
+import { type NodeId, toIndex } from "../raft/types.ts";
 import type { AnswerOf, DoneAnswer, ResultOf } from "../transport/answers.ts";
 import type {
   Answer,
@@ -192,8 +192,9 @@ export class Router {
     const found = isEmpty(first) ? await this.#search(call, cluster, until - this.#world.now()) : null;
     if (found === "new") return { ...first, emptiness: found };
     for (const status of found?.statuses ?? []) heard?.(status);
-    const { configuration, configurationIndex } = found ?? first;
-    if (configuration !== null) {
+    for (const { configuration, configurationIndex: index, commitIndex } of (found ?? first).statuses) {
+      // The index of an uncommitted configuration proves nothing: see `lowestMark`.
+      const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
       const { recoveryTerm } = configuration;
       this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex, recoveryTerm });
     }

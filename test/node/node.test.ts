@@ -219,7 +219,7 @@ describe("a change of the members", () => {
     leader.run({ kind: "members", change: { add, remove: [], expectedIndex: null } });
     expect(leader.node.membersAfter(mark(0))).toEqual({
       members: ["weur", "enam", "apac"].map((region, at) => ({ id: at + 1, region })),
-      configurationIndex: 2,
+      configurationIndex: 1,
       recoveryTerm: 0,
     });
   });

@@ -1,5 +1,8 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { createCommand } from "../../src/log/state.ts";
+import type { Request } from "../../src/transport/protocol.ts";
 import { type Harness, problem } from "../api/harness.ts";
+import { answersOf } from "../node/fake-host.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
 const [low = ""] = namesIn(0);
@@ -122,6 +125,32 @@ describe("a removed node that has lost its storage, and names the members", () =
       problem(404, "node-not-found"),
     );
   });
+});
+
+test("a new Worker finds the members although the first node has an uncommitted change with a higher index", async () => {
+  const { fleet } = nodes;
+  const send = (request: Request) => answersOf(fleet.node("main/1"), request);
+  fleet.ask("main/1", { kind: "read-index" });
+  nodes.down.add("main/1");
+  for (let at = 0; at < 6; at += 1) send({ kind: "command", command: createCommand(`lost-${at}`) });
+  fleet.pass(10);
+  send({ kind: "members", change: { add: [{ id: 4, region: "eeur" }], remove: [3], expectedIndex: null } });
+  fleet.pass(3_000);
+  await api.sendJson("POST", "/v1/clusters/main/members", {
+    add: Array(3).fill({ region: "eeur" }),
+    remove: [1, 2, 3],
+  });
+  fleet.pass(3_000);
+  const indexAt = (id: number) => fleet.node(`main/${id}`).status()?.configurationIndex ?? 0;
+  expect(indexAt(1)).toBeGreaterThan(indexAt(5));
+  await api.appendRecords(low, { data: "kept" });
+  nodes.down.clear();
+  const fresh = nodes.isolate();
+  nodes.down.add("main/2").add("main/3");
+  await fresh.send("GET", "/v1/clusters/main");
+  nodes.down.clear();
+  for (const isolate of [fresh, nodes.isolate()])
+    expect((await isolate.read(low)).json.records).toMatchObject([{ data: "kept" }]);
 });
 
 test("a look at a group that is only planned calls no node that has no region yet", async () => {
