@@ -167,7 +167,7 @@ export function askWitness(
 }
 
 /**
- * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node. Null: it knows
+ * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node or a witness. Null: it knows
  * of no cluster. Such an object stores `mark`, if there is one, and never becomes a node. Throws `TransportError`.
  */
 export function jurisdictionAt(

@@ -93,7 +93,7 @@ describe("a Worker with a jurisdiction", () => {
 
     const made = ["deliverer main", "node main~4/1", "node main~8/4", `node ${secret}/1`];
     await expect.poll(() => namesIn("eu")).toEqual(expect.arrayContaining(made));
-    expect(namesIn("")).toEqual(["node main/1", "node main/2", "node main/3"]);
+    expect(namesIn("")).toEqual(["node main/0", "node main/1", "node main/2", "node main/3"]);
     expect(placesOfSecret()).toEqual(["eu"]);
   });
 
@@ -135,12 +135,12 @@ describe("a Worker with a jurisdiction", () => {
 
   test("wins against a bootstrap that has not seen the mark", async () => {
     const body = JSON.stringify(bootstrapIdentity("main", 1, ["weur"]));
-    const prepared = await fetch(`${local.url}/outside/prepare`, { method: "POST", body });
+    const prepared = await fetch(`${local.url}/outside/1/prepare`, { method: "POST", body });
     expect(await prepared.json()).toBe(false);
   });
 
   test("refuses in a new isolate too, even if the first mark is lost", async () => {
-    await fetch(`${local.url}/outside/lose`);
+    await fetch(`${local.url}/outside/1/lose`);
     for (const vars of [anywhere, us]) await expectRefusals(local, { ...vars, isNew: true }, reason);
     expect(placesOfSecret()).toEqual(["eu"]);
     expect(await send(local, eu, `GET /v1/logs/${secret}`)).toBe("200");
@@ -154,9 +154,15 @@ describe("a Worker without a jurisdiction", () => {
   test("shows none, and refuses to serve with one, even if its first node is lost", async () => {
     expect(await new Timberline({ url: local.url }).cluster().status()).not.toHaveProperty("jurisdiction");
     await expectRefusals(local, { ...eu, isNew: true }, reason);
-    await fetch(`${local.url}/outside/lose`);
+    await fetch(`${local.url}/outside/1/lose`);
     expect(await send(local, eu, "PUT /v1/clusters/main")).toContain(reason);
     expect(await send(local, anywhere, "GET /v1/clusters/main")).toBe("200");
+  });
+
+  test("refuses even if all of its first nodes are lost, because later members may serve", async () => {
+    for (const id of [1, 2, 3]) await fetch(`${local.url}/outside/${id}/lose`);
+    await expect.poll(() => send(local, eu, "PUT /v1/clusters/main")).toContain(reason);
+    await expect.poll(() => send(local, anywhere, "GET /v1/clusters/main")).toBe("200");
   });
 });
 

@@ -290,7 +290,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   /** See `jurisdictionAt`. The first mark stays. */
   #jurisdiction(mark: string | null): string | null {
-    if (this.#node.identity !== null) return "";
+    if (this.#node.identity !== null || this.#witness(null) !== null) return "";
     const { kv } = this.ctx.storage;
     const known = kv.get<string>(JURISDICTION);
     if (known === undefined && mark !== null) kv.put(JURISDICTION, mark);

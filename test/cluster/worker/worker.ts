@@ -39,11 +39,11 @@ export class TimberlineDeliverer extends Deliverer {
 
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    // Such a call goes to the first node of `main` outside of all jurisdictions.
-    const [, path] = request.url.split("/outside");
+    // Such a call goes to a node of `main` outside of all jurisdictions.
+    const [, id, path] = /\/outside\/(\d)(.*)/.exec(request.url) ?? [];
     if (path !== undefined) {
       const init = { method: "POST", body: await request.text() };
-      return env.NODES.getByName("main/1")
+      return env.NODES.getByName(`main/${id}`)
         .fetch(`https://node${path}`, init)
         .catch(() => new Response(null));
     }
