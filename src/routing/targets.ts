@@ -146,6 +146,8 @@ export class Roster {
   readonly #groups = new Map<string, readonly Cluster[]>();
   /** The newest that is known of each split, by the name of its group. A node that lags, or was given up, may report something older. */
   readonly #cuts = new Map<string, Cut>();
+  /** How often a known group has turned out to be cancelled. */
+  cancellations = 0;
 
   /**
    * The known groups of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
@@ -187,8 +189,8 @@ export class Roster {
     for (const cut of news) {
       const name = groupNameAt(first, cut.at);
       this.#cuts.set(name, cut);
-      if (cut.isCancelled) byName.delete(name);
-      else byName.set(name, splitOff({ ...cluster, groups: count }, cut));
+      if (!cut.isCancelled) byName.set(name, splitOff({ ...cluster, groups: count }, cut));
+      else if (byName.delete(name)) this.cancellations += 1;
     }
     const groups = [...byName.values()].sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
     const splitOffs = [...this.#cuts.keys()].filter((name) => clusterNameOf(name) === first);

@@ -102,12 +102,16 @@ const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshn
  * group, whose answer names the groups that have split off. Then the work is done in those too. So no split can hide a log, but
  * the results of two groups may have the same log.
  */
-export function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
-  const known = (): readonly Cluster[] => at.api.roster.groups(at.cluster) ?? [at.cluster];
-  return inEach(
+export async function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
+  const { roster } = at.api;
+  const known = (): readonly Cluster[] => roster.groups(at.cluster) ?? [at.cluster];
+  const { cancellations } = roster;
+  const results = await inEach(
     () => known().map(({ name }) => name),
     (name) => work({ ...at, cluster: known().find((group) => group.name === name) ?? at.cluster }),
   );
+  // Work of several steps may have learned of a split and of its cancellation. In between it has missed some slots.
+  return roster.cancellations === cancellations ? results : inEachGroup(at, work);
 }
 
 /** As `inEachGroup`, for any keys of groups. `known` gives those that are known so far. */

@@ -110,6 +110,19 @@ describe("while a split is in doubt, and the Worker knows only one group", () =>
   });
 });
 
+test("a list of several steps has all logs, although a new group is given up between them", async () => {
+  for (let at = 0; at < 260; at += 1) await api.send("PUT", `/v1/logs/more-${at}`);
+  nodes.beginSplit();
+  for (const node of newNodes) nodes.fleet.wipe(node);
+  nodes.fleet.until(() => nodes.stepAt("main/1") === "in-doubt");
+  const happen = (): void => {
+    nodes.fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
+    nodes.fleet.pass(500);
+  };
+  nodes.events.push({ when: "after", matches: isQuery("logs"), happen });
+  expect((await nodes.isolate().send("GET", "/v1/logs?limit=1000")).json.logs).toHaveLength(262);
+});
+
 describe("after a committed split is cancelled", () => {
   let stale: Harness;
 
