@@ -36,7 +36,7 @@ export interface Head {
 
 /**
  * Whether an answer with this head can continue earlier parts, whose slots ended at `until`. A group can lose slots meanwhile. But
- * if a cancelled split gives slots back, the earlier parts lack their archived records.
+ * if a cancelled split gives slots back, the backup that this one continues may have their logs from a group that was given up.
  */
 export function continues(head: Head, earlier: Head, until = earlier.until ?? SLOTS): boolean {
   const { cluster, since, recoveryTerm } = earlier;

@@ -150,7 +150,8 @@ describe("a backup", () => {
     expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ group: "main~8", deleted: true }]);
   });
 
-  test("reads no volume of a log that has moved, even if the split comes after the volume's row was read", async () => {
+  /** A cluster in which `high` has twelve records, most of them in the archive. */
+  function archived(): Splitting {
     const cluster = new Splitting();
     const command = createCommand(high);
     const settings = { ...command.settings, archive: { afterBytes: 1, afterAgeMs: null } };
@@ -160,19 +161,40 @@ describe("a backup", () => {
       cluster.fleet.pass(100);
     }
     expect(cluster.bucket.objects.size).toBeGreaterThan(1);
-    // One node of the new group stays unborn, so the old group keeps its rows.
+    return cluster;
+  }
+
+  test("reads no volume of a log that has moved, even if the split comes after the volume's row was read", async () => {
+    const cluster = archived();
     ahead(cluster, "archived", 1, () => {
-      cluster.ask("main/1", { kind: "split" });
-      cluster.until(() => cluster.fleet.node("main/1").status()?.split?.step === "founding");
-      cluster.fleet.passes = (from, to) => from !== "main~8/3" && to !== "main~8/3";
+      cluster.split();
       cluster.ask("main~8/1", { kind: "command", command: { kind: "delete", name: high } });
       cluster.bucket.objects.clear();
     });
-    const answer = await cluster.api.request("GET", "/v1/clusters/main/backup");
-    expect((await answer.bytes()).length).toBeGreaterThan(0);
-    cluster.asked.length = 0;
-    await (await cluster.api.request("GET", "/v1/clusters/main/backup")).bytes();
-    expect(cluster.asked.map(kindOf)).not.toContain("archived");
+    const { logs } = await contentsOf(partsIn([await backedUp(cluster.api)]), theEnd);
+    expect(logs).toMatchObject([{ name: high, group: "main~8", deleted: true }]);
+  });
+
+  test("has the volumes of logs that have moved between its pages, and have come back", async () => {
+    const cluster = archived();
+    const { fleet } = cluster;
+    const step = () => fleet.node("main/1").status()?.split?.step;
+    // More pages must follow those with the rows of the volumes.
+    for (let at = 0; at < 30; at += 1) await done(cluster.api.send("PUT", `/v1/logs/${low}~${at}`));
+    ahead(cluster, "rows", 2, () => {
+      cluster.ask("main/1", { kind: "split" });
+      cluster.until(() => step() === "founding");
+      for (const id of [1, 2, 3]) fleet.wipe(`main~8/${id}`);
+      cluster.until(() => step() === "in-doubt");
+      ahead(cluster, "rows", 9, () => {
+        cluster.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
+        fleet.pass(500);
+      });
+    });
+    const file = await backedUp(cluster.api);
+    expect(step()).toBeUndefined();
+    const restored = await restore(clusterWith(1), [file]);
+    expect((await restored.send("GET", `/v1/logs/${high}`)).json).toMatchObject({ earliest: 0, tail: 12 });
   });
 
   test("does not take along the slot that a log stores", async () => {

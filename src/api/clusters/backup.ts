@@ -6,7 +6,7 @@ import { invalidParameter } from "../../http/validation.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
-import { hasSlot, SLOTS } from "../../log/slot.ts";
+import { SLOTS } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
@@ -141,7 +141,7 @@ export class BackupSource {
       if (reached === endMin) break;
       page = await this.rowsAfter(reached, notOlderThan(endMin));
       requireOneHistory();
-      // Earlier parts lack the archived records of slots that come back.
+      // The head has promised fewer slots: see `continues`.
       if (page.result.slots.until > until)
         throw new Error("a split was cancelled while the cluster was backed up");
     }
@@ -152,15 +152,14 @@ export class BackupSource {
 
   /**
    * A page of rows. The records of a volume come just before its row. So a backup with the row always has the records too, and a
-   * fork's records come after the rows of its source. The volumes of another group's logs are left out: that group may have removed
-   * them.
+   * fork's records come after the rows of its source.
    */
   async *#partsOf({ result, index }: QueryAnswer<Rows>, after: Index): AsyncGenerator<Part, void, undefined> {
-    const { entries, upTo, isArchived, slots } = result;
+    const { entries, upTo, isArchived } = result;
     let [reached, begin] = [after, 0];
     for (const [at, entry] of entries.entries()) {
       const archive = isArchived ? archiveIn(entry) : null;
-      if (archive === null || !hasSlot(slots, archive.volume.slot)) continue;
+      if (archive === null) continue;
       const earlier = entries.slice(begin, at);
       const last = earlier.at(-1)?.index ?? reached;
       if (last > reached) yield { kind: "rows", after: reached, upTo: last, entries: earlier };

@@ -87,6 +87,12 @@ export class Splits {
     return slots;
   }
 
+  /** The slots whose volumes a backup gets as of `index`. Until the release they may come back, and the new group removes none. */
+  keptAt(index: Index): Slots {
+    const open = this.openAt(index);
+    return open === null ? this.slotsAt(index) : this.#before(open);
+  }
+
   /** Whether the group's slots may differ between two indexes. */
   changeIn(after: Index, upTo: Index): boolean {
     return this.isDamaged || this.slotsAt(after).until !== this.slotsAt(upTo).until;

@@ -143,7 +143,7 @@ function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: 
   };
 }
 
-/** A log that a split has moved has no batches here. Its new group may have removed the volumes. */
+/** A log that a split has moved for good has no batches here. Its new group may have removed the volumes. */
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
   const life = isWhole(slots) ? null : reading.view.lifeOf(log);
   const isMoved = life !== null && !holds(slots, life);

@@ -84,11 +84,11 @@ export class Replica {
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
     if (this.#splits.isDamaged) return null;
-    return this.#intact(() =>
-      query.kind === "pull"
-        ? this.#splits.pulled(query, upTo)
-        : resultOf(query, this.#storage, upTo, this.#cache, this.#splits.slotsAt(upTo), this.#reading(upTo)),
-    );
+    return this.#intact(() => {
+      if (query.kind === "pull") return this.#splits.pulled(query, upTo);
+      const slots = query.kind === "archived" ? this.#splits.keptAt(upTo) : this.#splits.slotsAt(upTo);
+      return resultOf(query, this.#storage, upTo, this.#cache, slots, this.#reading(upTo));
+    });
   }
 
   /** The logs as of a committed entry never change. So all reads between two commits look up a log's life and tail only once. */
