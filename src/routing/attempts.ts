@@ -86,10 +86,11 @@ export class Attempts {
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
   #limit: AccountLimit | undefined;
-  /** How many attempts in a row have failed for the last reason. */
-  #inARow = 0;
+  /** How many answers in a row said that the cluster is deleted. */
+  #deleted = 0;
+  #hasMetEmpty = false;
   #hasBootstrapped = false;
-  #hasSearched = false;
+  #hasSurveyed = false;
 
   constructor(world: World, call: Call, group: string) {
     this.#world = world;
@@ -121,20 +122,21 @@ export class Attempts {
   /** Notes why the last attempt failed. */
   note(reason: FailureReason, limit: AccountLimit | undefined): void {
     this.#limit ??= limit;
-    this.#inARow = reason === this.#last ? this.#inARow + 1 : 1;
     this.#last = reason;
+    this.#deleted = reason === "cluster-deleted" ? this.#deleted + 1 : 0;
+    if (reason === "no-such-cluster") this.#hasMetEmpty = true;
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
   /** Whether all members said that the cluster is deleted. A single one may not know yet that the deletion was undone. */
   isDeleted(members: number): boolean {
-    return this.#last === "cluster-deleted" && this.#inARow >= members;
+    return this.#deleted >= members;
   }
 
-  /** Whether to search the group. True only once, when all members said that they belong to no cluster. */
-  takeSearch(members: number): boolean {
-    if (this.#last !== "no-such-cluster" || this.#inARow < members || this.#hasSearched) return false;
-    this.#hasSearched = true;
+  /** Whether to survey the group. True only once, when as many attempts have failed as it has members, and one of them was empty. */
+  takeSurvey(members: number): boolean {
+    if (!this.#hasMetEmpty || this.#attempts + 1 < members || this.#hasSurveyed) return false;
+    this.#hasSurveyed = true;
     return true;
   }
 

@@ -152,15 +152,15 @@ export class Router {
     }
   }
 
-  /** Waits between two attempts. If nodes are empty, it creates `main` instead, or searches the group. */
+  /** Waits between two attempts. If nodes are empty, it creates `main` instead, or surveys the group. */
   async #pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
     const isOfMain = clusterNameOf(cluster.name) === MAIN;
     const mayCreate = cluster.name === MAIN || (isOfMain && this.#roster.groups(cluster) !== null);
     if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
       return this.#create(call, cluster, attempts);
-    if (!attempts.takeSearch(this.#roster.present(cluster).members.length)) return attempts.pause(isNamed);
-    const { emptiness } = await this.survey(call, cluster, attempts.leftMs());
+    if (!attempts.takeSurvey(this.#roster.present(cluster).members.length)) return attempts.pause(isNamed);
+    const { emptiness } = await this.survey(call, cluster, attempts.leftMs() / 2);
     if (emptiness === "lost") throw attempts.problem(groupLost(cluster.name));
   }
 
@@ -178,8 +178,8 @@ export class Router {
   }
 
   /**
-   * Asks the members of a group for their status, as `survey` does. If none has its storage, it searches the group, and learns what it
-   * finds.
+   * Asks the members of a group for their status, as `survey` does, and learns newer members. If none has its storage, it searches the
+   * group.
    */
   async survey(
     call: Call,
@@ -188,17 +188,34 @@ export class Router {
     heard?: (status: Status) => void,
   ): Promise<Survey> {
     const until = this.#world.now() + timeoutMs;
-    const first = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, heard);
-    const found = isEmpty(first) ? await this.#search(call, cluster, until - this.#world.now()) : null;
-    if (found === "new") return { ...first, emptiness: found };
-    for (const status of found?.statuses ?? []) heard?.(status);
-    for (const { configuration, configurationIndex: index, commitIndex } of (found ?? first).statuses) {
+    const leftMs = (): number => until - this.#world.now();
+    const seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, heard);
+    this.#learnFrom(cluster, seen);
+    if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
+    if (!isEmpty(seen)) {
+      // The known members may be former ones that lead nowhere, while a first node names the present ones.
+      const others = cluster.members.filter(({ id }) => !seen.found.has(id));
+      const again = await survey(call.nodes, others, leftMs(), heard);
+      return this.#learnFrom(cluster, again) ? again : seen;
+    }
+    const found = await this.#search(call, cluster, leftMs());
+    if (found === null) return seen;
+    if (found === "new") return { ...seen, emptiness: found };
+    for (const status of found.statuses) heard?.(status);
+    this.#learnFrom(cluster, found);
+    return found;
+  }
+
+  /** Whether a survey has named newer members. */
+  #learnFrom(cluster: Cluster, { statuses }: Survey): boolean {
+    const before = this.#roster.present(cluster);
+    for (const { configuration, configurationIndex: index, commitIndex } of statuses) {
       // The index of an uncommitted configuration proves nothing: see `lowestMark`.
       const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
       const { recoveryTerm } = configuration;
       this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex, recoveryTerm });
     }
-    return found ?? first;
+    return this.#roster.present(cluster) !== before;
   }
 
   /** As `search`. Null: it has not ended in time, or the group is only planned, so that its nodes must be empty. */

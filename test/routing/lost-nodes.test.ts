@@ -119,6 +119,21 @@ describe("a removed node that has lost its storage, and names the members", () =
     expect(nodes.fleet.node("main/1").status()).toMatchObject({ currentTerm: 0, lastIndex: 0 });
   });
 
+  test("leads a Worker on that has first asked a node which names only lost ones", async () => {
+    const { fleet } = nodes;
+    nodes.down.clear();
+    nodes.down.add("main/3");
+    for (const id of [3, 4, 5]) await replace("0", id);
+    for (const id of [1, 4, 5]) fleet.wipe(`main/${id}`);
+    await replace("0", 6);
+    nodes.down.clear();
+    nodes.down.add("main/1").add("main/2");
+    const fresh = nodes.isolate();
+    await fresh.read(low);
+    nodes.down.clear();
+    expect((await fresh.read(low)).status).toBe(200);
+  });
+
   test("is no survivor, whatever the operator accepts", async () => {
     const body = { lost: [2, 3, 4], accept_data_loss: true, accept_unknown_splits: true };
     expect(await api.sendJson("POST", "/v1/clusters/main/members/1/recover", body)).toMatchObject(
