@@ -97,7 +97,7 @@ export interface ClusterMember {
   readonly region: string;
   /** `learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete. */
   readonly part: "voter" | "learner" | "outgoing";
-  /** `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage. */
+  /** `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it. */
   readonly state: "started" | "prepared" | "absent" | "unreachable";
   /** Why it is `unreachable`, with the platform's message. */
   readonly error?: string | undefined;

@@ -223,7 +223,9 @@ export class Node {
 
   /** Null for a node that belongs to no cluster. */
   status(): Status | null {
-    return this.#boot === null ? null : statusOf(this.#boot, this.#member, this.#host.now());
+    const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
+    const hasGivenUp = this.#founding !== null && this.#founding.state !== "pulling";
+    return status && hasGivenUp ? { ...status, isRemoved: true } : status;
   }
 }
 

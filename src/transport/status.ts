@@ -36,7 +36,7 @@ export interface Status {
   readonly cuts?: readonly Cut[];
   /** The first slots of all splits in the node's log, at any step, committed or not. Absent: none. */
   readonly plans?: readonly number[];
-  /** A member has told the node that it was removed, or given up. Its own configuration may not show that. */
+  /** A member has told the node that it was removed, or given up. Its own configuration may not show that. Or a new group's node will never be born. */
   readonly isRemoved?: true;
   /** Absent: no split is under way. */
   readonly split?: SplitStatus;

@@ -123,6 +123,18 @@ test("a list of several steps has all logs, although a new group is given up bet
   expect((await nodes.isolate().send("GET", "/v1/logs?limit=1000")).json.logs).toHaveLength(262);
 });
 
+test("the status calls a new node absent once it has given up, because waiting for it does not help", async () => {
+  nodes.beginSplit();
+  nodes.down.add("main~8/2").add("main~8/3");
+  nodes.fleet.pass(500);
+  nodes.loseMajority();
+  await recover();
+  nodes.down.clear();
+  nodes.fleet.pass(3_000);
+  const { json } = await api.send("GET", "/v1/clusters/main?group=8");
+  expect(json.members).toMatchObject(["started", "absent", "absent"].map((state) => ({ state })));
+});
+
 describe("after a committed split is cancelled", () => {
   let stale: Harness;
 

@@ -111,13 +111,17 @@ function memberOf({ id, region }: NodeAddress, { found, errors, leader, configur
   const part = configuration === null ? "voter" : partOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
   // What the leader knew of this member's log is no longer true.
-  if (status === "absent") return { id, region, part, state: status };
+  if (status === "absent" || (status !== "unreachable" && hasGivenUp(status)))
+    return { id, region, part, state: "absent" };
   const own = status === "unreachable" ? undefined : status;
   const peer = leader?.peers.find((candidate) => candidate.id === id);
   const facts = Object.entries(memberFacts).map(([name, { read }]) => [name, read({ own, peer, leader })]);
   const state = own ? { state: own.phase } : { state: "unreachable", error: errors.get(id)?.message };
   return { id, region, part, ...state, ...Object.fromEntries(facts) };
 }
+
+/** Whether a node of a new group will never be born. It has removed its rows, so it is as good as one without storage. */
+const hasGivenUp = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
 
 /** The reports about one member: its own, and the leader's view of it. Either may be missing. */
 interface Reports {
@@ -266,7 +270,7 @@ const memberOutput = z
     state: z
       .enum(["started", "prepared", "absent", "unreachable"])
       .describe(
-        "`prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage.",
+        "`prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it.",
       ),
     error: z.string().optional().describe("Why it is `unreachable`, with the platform's message."),
     ...factSchemas,

@@ -51,7 +51,7 @@ export async function surveyGroup(at: Visit, heard?: () => void): Promise<Survey
 /** Whether a member of a group that is split off has not started. */
 function hasUnborn({ statuses, configuration }: Survey): boolean {
   const unborn = statuses.filter(
-    ({ phase, identity }) => phase === "prepared" && identity.origin !== undefined,
+    ({ phase, identity, isRemoved }) => phase === "prepared" && !isRemoved && identity.origin !== undefined,
   );
   return configuration !== null && unborn.some(({ identity }) => isMember(configuration, identity.id));
 }

@@ -201,7 +201,11 @@ export const recover = command({
     const cluster = connect().timberline.cluster();
     const status = await statusOf(cluster, group);
     assertOneGroup(status);
-    if (!lacksMajority(status))
+    // A node of a new group may never start, if the old group is lost.
+    const members = status.members.map((one) =>
+      one.state === "prepared" ? { ...one, state: "absent" as const } : one,
+    );
+    if (!lacksMajority({ ...status, members }))
       throw new Failure(
         "A majority of the nodes answers, so nothing is to be recovered. `timberline status` shows more.",
       );

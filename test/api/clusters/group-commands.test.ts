@@ -39,6 +39,18 @@ test("the command line names the group with trouble, and recovers only a group t
   expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, 2, 1].map((leader) => ({ leader })));
 });
 
+test("`recover` does not count nodes that have not started, because they may never do that", async () => {
+  const api = await fourGroups();
+  const status = api.nodes.status.bind(api.nodes);
+  vi.spyOn(api.nodes, "status").mockImplementation(async (to) => {
+    const found = await status(to);
+    return found && to.cluster === "main~8" && to.id !== 2 ? { ...found, phase: "prepared" } : found;
+  });
+  api.nodes.leaders.set("main~8", null);
+  const recovered = await (await programFor(api)).run("recover", "--group", "8", "--confirm", "main");
+  expect(recovered).toMatchObject({ code: 0, stdout: expect.stringContaining("Node 2 goes on alone") });
+});
+
 test("`members move` replaces a region in all groups, and a second run does what the first could not", async () => {
   const api = await fourGroups();
   const program = await programFor(api);
