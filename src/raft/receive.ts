@@ -135,7 +135,7 @@ function followSender(state: State, { from }: Message, now: number): void {
 
 /**
  * A node hears only members, and nodes that show a newer configuration than its own: they may have become members
- * since. A removed node can't show a newer configuration, so it does not depose the leader. A leader that removes itself is
+ * since. A removed node is not heard, so it does not depose the leader. A leader that removes itself is
  * heard until it steps down, although it is not in its own configuration.
  */
 export function isHeard(state: State, message: Message): boolean {
@@ -146,10 +146,15 @@ export function isHeard(state: State, message: Message): boolean {
   const isLeaders = message.type === "AppendEntries" || message.type === "InstallSnapshot";
   const isLeaving = isLeaders && configurationIndex > base.index;
   const { recoveryTerm, configurationIndex: index } = message;
+  const committed = committedConfiguration(state);
+  const isUnknown = message.from >= committed.nextId;
+  // A removed sender may have an uncommitted configuration with any index, but its number is never used again.
+  const isRemoved =
+    !isUnknown && !isMember(committed, message.from) && recoveryTerm <= committed.recoveryTerm;
+  if (isRemoved && !isLeaders) return false;
   // The sender may have been added by a change that replaces this node's uncommitted one.
-  const isUnknown =
-    configurationIndex > state.commitIndex && message.from >= committedConfiguration(state).nextId;
-  if (isUnknown && compareMarks({ recoveryTerm, index }, lowestMark(state)) > 0) return true;
+  const mayBeAdded = isUnknown && configurationIndex > state.commitIndex;
+  if (mayBeAdded && compareMarks({ recoveryTerm, index }, lowestMark(state)) > 0) return true;
   const newer = compareMarks({ recoveryTerm, index }, markOf(state));
   return newer > 0 || (isLeaving && newer === 0);
 }

@@ -520,6 +520,21 @@ describe("the configuration in force", () => {
     expect([cluster.leader.id, votersOf(leader)]).toEqual([4, [1, 4, 5]]);
   });
 
+  test("that was never committed does not keep a node from learning of its removal, even if its index is the highest", () => {
+    const { cluster, leader } = led(3);
+    cluster.partition([1], [2, 3]);
+    leader.propose(..."abcdefgh");
+    leader.change({ remove: [2] });
+    const second = cluster.elect(2);
+    cluster.heartbeat(second);
+    second.change({ remove: [1] });
+    cluster.pass(5 * timeout);
+    expect(leader.state.configurationIndex).toBeGreaterThan(second.state.configurationIndex);
+    cluster.heal();
+    cluster.pass(5 * timeout);
+    expect(leader.state.isRemoved).toBe(true);
+  });
+
   test("of an older log does not keep a quorum of the newest from electing a node that it does not contain", () => {
     // {1, 2, 3} became {1, 2, 4}. Node 2 has heard of neither step, and node 1, which led, is gone.
     const { cluster, leader } = led(4, 3);
