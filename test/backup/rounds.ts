@@ -9,7 +9,7 @@ import { pack } from "../../src/log/packed.ts";
 import { firstSlotsOf } from "../../src/log/slot.ts";
 import type { RestoreCommand } from "../../src/log/types.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
-import { newest, type Visit } from "../../src/routing/visit.ts";
+import type { Visit } from "../../src/routing/visit.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import type { QueryRequest } from "../../src/transport/protocol.ts";
 import { command, lastIndex, persist } from "../storage/fixture.ts";
@@ -38,7 +38,7 @@ export async function backUp(
     world: { now: () => 5_000 },
   };
   const source = new BackupSource(() => ({ api, cluster }) as unknown as Visit);
-  const first = await source.rowsAfter(after, newest);
+  const first = await source.firstAfter(after);
   const parts: Uint8Array[] = [];
   for await (const part of source.partsAfter(after, first, 1)) parts.push(part);
   return parts;

@@ -45,7 +45,7 @@ export const backupCluster = route({
     // The path is read only now: while the body is sent, the request no longer has its route's parameters.
     const { cluster } = await reachGroup(await visit(), query.group);
     const source = new BackupSource(() => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) }));
-    const first = await source.rowsAfter(after, newest);
+    const first = await source.firstAfter(after);
     if (after > first.index)
       throw invalidParameter("query", "after", `is beyond the last index, ${first.index}`);
     const since = await firstBackupAt(await visit());
@@ -72,6 +72,8 @@ async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
     throw error;
   }
 }
+
+type FirstPage = QueryAnswer<Rows> & { readonly recoveryTerm: number };
 
 const partBytesMax = 1_048_576;
 const partRowsMax = 5_000;
@@ -101,7 +103,19 @@ export class BackupSource {
     this.#visit = visit;
   }
 
-  async rowsAfter(after: Index, consistency: Freshness): Promise<QueryAnswer<Rows>> {
+  /** The first page, with the last recovery of its history. It is read again if this isolate has learned of a recovery meanwhile. */
+  async firstAfter(after: Index): Promise<FirstPage> {
+    const recoveryTerm = this.#recoveryTerm;
+    const page = await this.#rowsAfter(after, newest);
+    return recoveryTerm === this.#recoveryTerm ? { ...page, recoveryTerm } : this.firstAfter(after);
+  }
+
+  get #recoveryTerm(): number {
+    const { api, cluster } = this.#visit();
+    return api.roster.mark(cluster).recoveryTerm;
+  }
+
+  async #rowsAfter(after: Index, consistency: Freshness): Promise<QueryAnswer<Rows>> {
     this.#queries += 1;
     const query = { kind: "rows", after, bytesMax: partBytesMax, countMax: partRowsMax } as const;
     return askGroup(this.#visit(), query, consistency);
@@ -110,15 +124,15 @@ export class BackupSource {
   /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
   async *partsAfter(
     after: Index,
-    first: QueryAnswer<Rows>,
+    first: FirstPage,
     since: number,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { api, cluster } = this.#visit();
-    const { recoveryTerm } = api.roster.mark(cluster);
+    const { recoveryTerm } = first;
     const { until } = first.result.slots;
     // A recovery may lose entries that earlier parts contain. Later parts must not continue such a history.
     const requireOneHistory = (): void => {
-      if (api.roster.mark(cluster).recoveryTerm !== recoveryTerm)
+      if (this.#recoveryTerm !== recoveryTerm)
         throw new Error("the cluster lost entries while it was backed up");
     };
     yield encodePart({
@@ -129,7 +143,7 @@ export class BackupSource {
       ...(until < SLOTS && { until }),
     });
     let reached = after;
-    let page = first;
+    let page: QueryAnswer<Rows> = first;
     for (;;) {
       for await (const part of this.#partsOf(page, reached)) {
         requireOneHistory();
@@ -139,7 +153,7 @@ export class BackupSource {
       }
       const endMin = Math.max(page.index, this.#endMin);
       if (reached === endMin) break;
-      page = await this.rowsAfter(reached, notOlderThan(endMin));
+      page = await this.#rowsAfter(reached, notOlderThan(endMin));
       requireOneHistory();
       // The head has promised fewer slots: see `continues`.
       if (page.result.slots.until > until)

@@ -106,6 +106,18 @@ describe("a backup", () => {
     expect((await backup())[0]).toMatchObject({ kind: "head", recoveryTerm: 9 });
   });
 
+  test("breaks off if a majority is lost between its first page and its head", async () => {
+    await api.appendRecords("a", { data: "x" });
+    const ask = api.nodes.ask.bind(api.nodes);
+    const members = { members: [{ id: 1, region: "wnam" }], configurationIndex: toIndex(1), recoveryTerm: 9 };
+    vi.spyOn(api.nodes, "ask").mockImplementation(async (address, request, options) => {
+      const reply = await ask(address, request, options);
+      return request.kind === "command" ? { ...reply, members } : reply;
+    });
+    const response = await api.request("GET", "/v1/clusters/main/backup");
+    await expect(response.arrayBuffer()).rejects.toThrow("lost entries");
+  });
+
   test("breaks off at once if the survivor of a lost majority has no further rows", async () => {
     for (let count = 0; count < 3; count++) await api.appendRecords("a", { data: "x".repeat(900_000) });
     const ask = api.nodes.ask.bind(api.nodes);
