@@ -51,7 +51,8 @@ export class Node {
   }
 
   #load(): void {
-    const boot = this.#host.storage.load();
+    const stored = this.#host.storage.load();
+    const boot = stored && isSign(stored.identity) ? asRemoved(stored) : stored;
     const origin = boot?.identity.origin;
     this.#boot = boot;
     this.#founding = null;
@@ -120,21 +121,10 @@ export class Node {
    * starts now, because the messages show that its cluster has started. At a node of a new group they wait for its birth.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
-    const deliver = (): void =>
-      this.#member === null || this.#isSign ? reply([]) : this.#member.receive(messages, reply);
+    const deliver = (): void => (this.#member === null ? reply([]) : this.#member.receive(messages, reply));
     this.start();
     if (this.#founding === null) deliver();
     else this.#founding.wait(this.#options.electionTimeoutMs / 2, deliver);
-  }
-
-  /**
-   * Whether this is a removed node that has lost its storage, and was set up again only to name the members (`leaveSigns`). It has
-   * forgotten its votes and entries. A node that has missed the removal would count it, and the two could be a second group.
-   */
-  get #isSign(): boolean {
-    const { identity } = this;
-    if (identity === null) return false;
-    return identity.id < identity.configuration.nextId && !isMember(identity.configuration, identity.id);
   }
 
   /** Messages to this peer were lost, or may have been. */
@@ -157,7 +147,7 @@ export class Node {
       return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
     }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
-    else if (request.kind === "recover" && this.#isSign)
+    else if (request.kind === "recover" && this.#boot && isSign(this.#boot.identity))
       answer({ kind: "failure", reason: "not-leader", leader: null });
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
     else if (this.#founding === null) answer({ kind: "failure", reason: "no-such-cluster", leader: null });
@@ -229,7 +219,17 @@ export class Node {
   }
 }
 
-/** Serves a request, and adds the node's splits to the answer. Any node refuses the slots of other groups at once, even in its sleep. */
+/**
+ * Whether a node was removed, has lost its storage, and was set up again only to name the members (`leaveSigns`). It has forgotten its
+ * votes and entries. A node that has missed the removal would count it, and the two could be a second group.
+ */
+const isSign = ({ id, configuration }: Identity): boolean =>
+  id < configuration.nextId && !isMember(configuration, id);
+
+/** A removed node takes no part in consensus. It only tells other removed nodes to stop. */
+const asRemoved = (boot: Boot): Boot => ({ ...boot, hardState: { ...boot.hardState, isRemoved: true } });
+
+/** Serves a request, and adds the node's splits to the answer. Any member refuses the slots of other groups at once, even in its sleep. */
 function serveIn(
   member: Member,
   request: MemberRequest,
@@ -241,7 +241,9 @@ function serveIn(
   const answer = (given: Answer): void =>
     give(splits.all.length === 0 ? given : { cuts: splits.cuts, ...given });
   const refusal = splits.refusal(request, raft.state.commitIndex);
-  if (refusal !== "moved") return member.request(request, timeoutMs, mayHandOn, answer);
+  // A removed node may never hear that a split was cancelled.
+  if (refusal !== "moved" || member.replica.isOut)
+    return member.request(request, timeoutMs, mayHandOn, answer);
   answer({ kind: "failure", reason: refusal, leader: null });
   return () => {};
 }

@@ -190,7 +190,7 @@ const signTimeoutMs = 1_000;
 /**
  * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
  * them. If all of them had lost their storage, it would have to `search`. So first nodes that were removed and have lost their
- * storage are set up again. A sign takes no part in consensus (`Node.receive`), so it is safe in a group that was split off too.
+ * storage are set up again. A sign takes no part in consensus (`isSign`), so it is safe in a group that was split off too.
  */
 export async function leaveSigns(
   nodes: Nodes,

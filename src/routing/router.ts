@@ -254,8 +254,8 @@ export class Router {
       if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
         this.#roster.learnGroups(cluster, groups ?? 1, cuts);
       // A node that lags may not know yet that a split was cancelled. Then another node must answer.
-      const isMoved = answer.kind === "failure" && answer.reason === "moved";
-      return isMoved && this.#roster.isOutdated(cluster, cuts) ? behind : answer;
+      const leavesOut = answer.kind === "failure" ? answer.reason === "moved" : isAboutAllLogs(request);
+      return leavesOut && this.#roster.isOutdated(cluster, cuts) ? behind : answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
       this.#silent.missed(node, this.#world.now());
@@ -313,6 +313,8 @@ function mayRepeat(request: LeaderRequest): boolean {
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }
+
+const isAboutAllLogs = (request: Request): boolean => request.kind === "query" && !("name" in request.query);
 
 const isWrite = ({ kind }: Request): boolean => kind === "command" || kind === "commands";
 

@@ -102,28 +102,26 @@ const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshn
  * group, whose answer names the groups that have split off. Then the work is done in those too. So no split can hide a log, but
  * the results of two groups may have the same log.
  */
-export async function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
+export function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
   const { roster } = at.api;
   const known = (): readonly Cluster[] => roster.groups(at.cluster) ?? [at.cluster];
-  const { cancellations } = roster;
-  const results = await inEach(
-    () => known().map(({ name }) => name),
+  return inEach(
+    () => ({ groups: known().map(({ name }) => name), cancellations: roster.cancellations }),
     (name) => work({ ...at, cluster: known().find((group) => group.name === name) ?? at.cluster }),
   );
-  // Work of several steps may have learned of a split and of its cancellation. In between it has missed some slots.
-  return roster.cancellations === cancellations ? results : inEachGroup(at, work);
 }
 
-/** As `inEachGroup`, for any keys of groups. `known` gives those that are known so far. */
+/** As `inEachGroup`, for any keys of groups. `known` gives those that are known so far, and `Roster.cancellations`. */
 export async function inEach<Key, T>(
-  known: () => readonly Key[],
+  known: () => { readonly groups: readonly Key[]; readonly cancellations: number },
   work: (group: Key) => Promise<T>,
 ): Promise<readonly T[]> {
   const results = new Map<Key, T>();
+  const before = known().cancellations;
   for (;;) {
-    const groups = known();
+    const { groups, cancellations } = known();
     // A cancelled split gives its slots back to a group that may have answered without them.
-    if ([...results.keys()].some((group) => !groups.includes(group))) results.clear();
+    if (cancellations !== before) return inEach(known, work);
     const left = groups.filter((group) => !results.has(group));
     if (left.length === 0) return groups.map((group) => results.get(group) as T);
     await Promise.all(left.map(async (group) => results.set(group, await work(group))));

@@ -142,6 +142,21 @@ describe("a removed node that has lost its storage, and names the members", () =
   });
 });
 
+test("nodes that were given up stop when they reach a sign in the place of the survivor", async () => {
+  const { fleet } = nodes;
+  nodes.loseMajority();
+  await api.sendJson("POST", "/v1/clusters/main/members/3/recover", { lost: [1, 2], accept_data_loss: true });
+  await api.sendJson("POST", "/v1/clusters/main/members", { add: [{ region: "wnam" }, { region: "enam" }] });
+  fleet.pass(3_000);
+  await replace("0", 3);
+  fleet.wipe("main/3");
+  await replace("0", 4);
+  nodes.down.clear();
+  fleet.ask("main/1", { kind: "read-index" });
+  fleet.pass(5_000);
+  expect([1, 2].map((id) => fleet.node(`main/${id}`).status()?.isRemoved)).toEqual([true, true]);
+});
+
 test("a new Worker finds the members although the first node has an uncommitted change with a higher index", async () => {
   const { fleet } = nodes;
   const send = (request: Request) => answersOf(fleet.node("main/1"), request);

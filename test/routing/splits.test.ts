@@ -1,4 +1,8 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { createApi } from "../../src/routing/visit.ts";
+import { GroupReader } from "../../src/streams/subscriptions/group-reader.ts";
+import { backingOf } from "../../src/streams/subscriptions/store.ts";
+import { StreamLookup } from "../../src/streams/subscriptions/stream-lookup.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
 import { damage, grow, newNodes } from "../node/splitting.ts";
@@ -110,17 +114,41 @@ describe("while a split is in doubt, and the Worker knows only one group", () =>
   });
 });
 
-test("a list of several steps has all logs, although a new group is given up between them", async () => {
-  for (let at = 0; at < 260; at += 1) await api.send("PUT", `/v1/logs/more-${at}`);
-  nodes.beginSplit();
-  for (const node of newNodes) nodes.fleet.wipe(node);
-  nodes.fleet.until(() => nodes.stepAt("main/1") === "in-doubt");
-  const happen = (): void => {
+describe("if a new group is given up between two steps", () => {
+  function loseNewGroup(): void {
+    nodes.beginSplit();
+    for (const node of newNodes) nodes.fleet.wipe(node);
+    nodes.fleet.until(() => nodes.stepAt("main/1") === "in-doubt");
+  }
+
+  function giveUp(): void {
     nodes.fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
     nodes.fleet.pass(500);
-  };
-  nodes.events.push({ when: "after", matches: isQuery("logs"), happen });
-  expect((await nodes.isolate().send("GET", "/v1/logs?limit=1000")).json.logs).toHaveLength(262);
+  }
+
+  test("a list has all logs", async () => {
+    for (let at = 0; at < 260; at += 1) await api.send("PUT", `/v1/logs/more-${at}`);
+    loseNewGroup();
+    nodes.events.push({ when: "after", matches: isQuery("logs"), happen: giveUp });
+    expect((await nodes.isolate().send("GET", "/v1/logs?limit=1000")).json.logs).toHaveLength(262);
+  });
+
+  test("the subscriptions take no stream for deleted", async () => {
+    const { world } = nodes;
+    const begin = () =>
+      ({ env: {}, nodes, deadline: world.now() + 3_000, beganAt: null, place: null }) as never;
+    const backing = backingOf(createApi(world), "main", begin);
+    const look = () => backing.query({ kind: "ends", names: [] });
+    await look();
+    loseNewGroup();
+    const happen = () => {
+      giveUp();
+      return look();
+    };
+    nodes.events.push({ when: "before", matches: (_, group) => group === "main~8", happen });
+    const lookup = new StreamLookup(new GroupReader(backing), { charge() {} } as never, {} as never);
+    expect([...(await lookup.ends("", [low, high])).keys()]).toEqual([low, high]);
+  });
 });
 
 test("the status calls a new node absent once it has given up, because waiting for it does not help", async () => {
@@ -161,6 +189,22 @@ describe("after a committed split is cancelled", () => {
     const reply = { answer, members: null, groups: undefined };
     vi.spyOn(nodes, "ask").mockResolvedValueOnce(reply);
     expect((await api.read(high)).status).toBe(200);
+  });
+
+  test("a list from a node that has not heard of that is passed over", async () => {
+    await api.read(low);
+    const result = { kind: "logs", logs: [], next: null } as const;
+    const { cuts } = nodes.query("main/2", { kind: "describe", name: high });
+    const answer = { kind: "result", result, index: 1, cuts } as never;
+    vi.spyOn(nodes, "ask").mockResolvedValueOnce({ answer, members: null });
+    expect((await api.send("GET", "/v1/logs")).json.logs).toHaveLength(2);
+  });
+
+  test("a node that knows of its removal sends no new isolate to the new group", async () => {
+    nodes.down.delete("main/1");
+    nodes.fleet.ask("main/1", { kind: "read-index" });
+    nodes.fleet.pass(5_000);
+    expect((await nodes.isolate().read(high)).status).toBe(200);
   });
 });
 

@@ -211,8 +211,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a sign takes part in consensus",
     file: "src/node/node.ts",
-    original: "this.#member === null || this.#isSign",
-    fault: "this.#member === null",
+    original: "stored && isSign(stored.identity) ? asRemoved(stored) : stored",
+    fault: "stored",
     seed: 73,
   },
   {
