@@ -264,9 +264,27 @@ export async function survey(
   const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
   const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
   const leader = statuses.find(({ role, currentTerm }) => role === "leader" && currentTerm === term) ?? null;
-  const newest = leader ?? statuses.toSorted((a, b) => compareMarks(markOf(b), markOf(a)))[0];
+  const valid = statuses.filter((one) => !statuses.some((other) => overtakes(other, one)));
+  const newest = leader ?? valid.toSorted((a, b) => compareMarks(markOf(b), markOf(a)))[0];
   const { configuration = null, configurationIndex = toIndex(0) } = newest ?? {};
   return { found, errors, limit, statuses, leader, configuration, configurationIndex };
+}
+
+/**
+ * Whether a node shows that the configuration of `stale` does not count, whatever its index. That configuration is not known to be
+ * committed, and this node has entries of a later leader, or a committed configuration that has removed `stale`.
+ */
+function overtakes(node: Status, stale: Status): boolean {
+  const isCommitted = ({ configurationIndex, commitIndex, identity }: Status): boolean =>
+    configurationIndex <= Math.max(commitIndex, identity.configurationIndex);
+  if (isCommitted(stale)) return false;
+  const { configuration } = node;
+  const { id } = stale.identity;
+  const isOut =
+    id < configuration.nextId &&
+    !isMember(configuration, id) &&
+    configuration.recoveryTerm >= stale.configuration.recoveryTerm;
+  return node.lastTerm > stale.lastTerm || (isOut && isCommitted(node));
 }
 
 /** Whether all members answered that they belong to no cluster. */

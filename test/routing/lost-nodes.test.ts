@@ -157,30 +157,49 @@ test("nodes that were given up stop when they reach a sign in the place of the s
   expect([1, 2].map((id) => fleet.node(`main/${id}`).status()?.isRemoved)).toEqual([true, true]);
 });
 
-test("a new Worker finds the members although the first node has an uncommitted change with a higher index", async () => {
-  const { fleet } = nodes;
-  const send = (request: Request) => answersOf(fleet.node("main/1"), request);
-  fleet.ask("main/1", { kind: "read-index" });
-  nodes.down.add("main/1");
-  for (let at = 0; at < 6; at += 1) send({ kind: "command", command: createCommand(`lost-${at}`) });
-  fleet.pass(10);
-  send({ kind: "members", change: { add: [{ id: 4, region: "eeur" }], remove: [3], expectedIndex: null } });
-  fleet.pass(3_000);
-  await api.sendJson("POST", "/v1/clusters/main/members", {
-    add: Array(3).fill({ region: "eeur" }),
-    remove: [1, 2, 3],
+describe("a removed first node with an uncommitted change at the highest index", () => {
+  beforeEach(async () => {
+    const { fleet } = nodes;
+    const send = (request: Request) => answersOf(fleet.node("main/1"), request);
+    fleet.ask("main/1", { kind: "read-index" });
+    nodes.down.add("main/1");
+    for (let at = 0; at < 6; at += 1) send({ kind: "command", command: createCommand(`lost-${at}`) });
+    fleet.pass(10);
+    send({ kind: "members", change: { add: [{ id: 4, region: "eeur" }], remove: [3], expectedIndex: null } });
+    fleet.pass(3_000);
+    await api.sendJson("POST", "/v1/clusters/main/members", {
+      add: Array(3).fill({ region: "eeur" }),
+      remove: [1, 2, 3],
+    });
+    fleet.pass(3_000);
+    const indexAt = (id: number) => fleet.node(`main/${id}`).status()?.configurationIndex ?? 0;
+    expect(indexAt(1)).toBeGreaterThan(indexAt(5));
+    await api.appendRecords(low, { data: "kept" });
+    nodes.down.clear();
   });
-  fleet.pass(3_000);
-  const indexAt = (id: number) => fleet.node(`main/${id}`).status()?.configurationIndex ?? 0;
-  expect(indexAt(1)).toBeGreaterThan(indexAt(5));
-  await api.appendRecords(low, { data: "kept" });
-  nodes.down.clear();
-  const fresh = nodes.isolate();
-  nodes.down.add("main/2").add("main/3");
-  await fresh.send("GET", "/v1/clusters/main");
-  nodes.down.clear();
-  for (const isolate of [fresh, nodes.isolate()])
-    expect((await isolate.read(low)).json.records).toMatchObject([{ data: "kept" }]);
+
+  test("hides no members from a new Worker", async () => {
+    const fresh = nodes.isolate();
+    nodes.down.add("main/2").add("main/3");
+    await fresh.send("GET", "/v1/clusters/main");
+    nodes.down.clear();
+    for (const isolate of [fresh, nodes.isolate()])
+      expect((await isolate.read(low)).json.records).toMatchObject([{ data: "kept" }]);
+  });
+
+  test("is no survivor, and keeps no member from being one", async () => {
+    const recover = (id: number, lost: readonly number[]) =>
+      nodes
+        .isolate()
+        .sendJson("POST", `/v1/clusters/main/members/${id}/recover`, { lost, accept_data_loss: true });
+    nodes.fleet.passes = () => false;
+    nodes.down.add("main/4").add("main/5");
+    for (const id of [1, 2, 3, 6]) nodes.fleet.restart(`main/${id}`);
+    expect(await recover(1, [2, 3, 4])).toMatchObject(problem(409, "recovery-not-member"));
+    nodes.fleet.ask("main/6", { kind: "read-index" });
+    nodes.fleet.pass(3_000);
+    expect(await recover(6, [4, 5])).toMatchObject({ status: 200 });
+  });
 });
 
 test("a look at a group that is only planned calls no node that has no region yet", async () => {
