@@ -78,10 +78,10 @@ export const recoverMember = route({
   async handle({ c, api, params, query, body, visit }) {
     const at = await reachGroup(await visit(), query.group);
     const { survivor, seen } = await findNode(at, params.id);
+    await findBorn(at, seen);
     assertKnowsSplits(at, survivor, seen);
     if (!body.accept_unknown_splits) assertMember(survivor, seen);
     const node = { cluster: at.cluster.name, id: params.id, region: survivor.identity.region };
-    await findBorn(at, seen);
     const guests = await guestsElsewhere(at);
     const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
     if (answer.kind === "failure") throw failureProblem(node, answer);
