@@ -286,6 +286,20 @@ describe("a forced recovery at a node that was removed", () => {
     expect(await recoverThird(nodes.isolate(), anyway)).toMatchObject(problem(409, "recovery-misses-split"));
   });
 
+  test("is refused if the other node has only the plan, and the new group is born", async () => {
+    removeThird();
+    nodes.beginSplit();
+    nodes.fleet.pass(500);
+    nodes.down.add("main/1");
+    const status = nodes.status.bind(nodes);
+    const split = { at: 0x8000, regions: ["wnam", "enam"], since: 0, step: "copying", waitsFor: [] } as const;
+    vi.spyOn(nodes, "status").mockImplementation(async (to) => {
+      const found = await status(to);
+      return found && to.cluster === "main" && to.id === 2 ? { ...found, cuts: [], split } : found;
+    });
+    expect(await recoverThird(nodes.isolate(), anyway)).toMatchObject(problem(409, "recovery-misses-split"));
+  });
+
   test("is refused if only another node knows of the removal", async () => {
     nodes.down.add("main/3");
     removeThird();
