@@ -7,6 +7,7 @@ import type {
   GroupSummary,
   Region,
 } from "../../client/cluster-status.ts";
+import { isProblem } from "../../client/errors.ts";
 import { groupsIn, healthOf, lacksMajority, toleranceText } from "../../wording/health.ts";
 import { misplacedText } from "../../wording/settings.ts";
 import { argument, command, group, groupOption, option, region, regionHelp, whole } from "../command.ts";
@@ -220,11 +221,13 @@ export const recover = command({
     );
     if (status.split !== undefined && status.split.step !== "clearing") say(splitWarning(status.split.into));
     await confirmByName(status.name, confirm);
-    const recovered = await cluster.recover(survivor.id, {
-      lost,
-      acceptDataLoss: true,
-      acceptUnknownSplits,
-      group,
+    const giveUp = (others: readonly number[]) =>
+      cluster.recover(survivor.id, { lost: others, acceptDataLoss: true, acceptUnknownSplits, group });
+    // The survivor may have missed the last change. All other nodes are given up in any case.
+    const recovered = await giveUp(lost).catch((error: unknown) => {
+      if (!isProblem(error, "recovery-members-differ")) throw error;
+      const { voters, outgoing, learners } = error.problem.configuration;
+      return giveUp([...new Set([...voters, ...outgoing, ...learners])].filter((id) => id !== survivor.id));
     });
     const where = status.group === undefined ? "" : ` --group ${status.group}`;
     const text = `Node ${survivor.id} goes on alone, and no node may fail. Add others now: \`timberline members add REGION REGION${where}\`.`;

@@ -51,6 +51,16 @@ test("`recover` does not count nodes that have not started, because they may nev
   expect(recovered).toMatchObject({ code: 0, stdout: expect.stringContaining("Node 2 goes on alone") });
 });
 
+test("`recover` works at a survivor that has missed the last change", async () => {
+  const api = await fourGroups();
+  api.nodes.down.add("main~8/3");
+  await api.sendJson("POST", "/v1/clusters/main/members?group=8", { add: [{ region: "oc" }], remove: [1] });
+  api.nodes.down.clear();
+  stop(api, "main~8", 2, 4);
+  const recovered = await (await programFor(api)).run("recover", "--group", "8", "--confirm", "main");
+  expect(recovered).toMatchObject({ code: 0, stdout: expect.stringContaining("Node 3 goes on alone") });
+});
+
 test("`members move` replaces a region in all groups, and a second run does what the first could not", async () => {
   const api = await fourGroups();
   const program = await programFor(api);
