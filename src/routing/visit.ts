@@ -52,7 +52,13 @@ export interface Api {
 export function createApi(world: World): Api {
   const roster = new Roster();
   const router = new Router(world, roster);
-  return { world, router, groups: new Groups(router, roster), roster, directory: new Directory(router) };
+  return {
+    world,
+    router,
+    groups: new Groups(router, roster),
+    roster,
+    directory: new Directory(router, roster),
+  };
 }
 
 /** The parameters of every read, see `consistencyQuery`. */

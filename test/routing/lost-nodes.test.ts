@@ -142,6 +142,19 @@ describe("a removed node that has lost its storage, and names the members", () =
   });
 });
 
+test("a Worker forgets the clusters that a recovery of `main` has lost, so that it can list them again", async () => {
+  await api.send("PUT", "/v1/clusters/older");
+  nodes.fleet.pass(1_000);
+  nodes.down.add("main/3");
+  await api.send("PUT", "/v1/clusters/newer");
+  await api.send("PUT", "/v1/clusters/newer/logs/a");
+  nodes.down.clear();
+  nodes.loseMajority();
+  await api.sendJson("POST", "/v1/clusters/main/members/3/recover", { lost: [1, 2], accept_data_loss: true });
+  expect(await api.send("PUT", "/v1/clusters/newer")).toMatchObject({ status: 201 });
+  expect(await nodes.isolate().send("GET", "/v1/clusters/newer/logs/a")).toMatchObject({ status: 200 });
+});
+
 test("nodes that were given up stop when they reach a sign in the place of the survivor", async () => {
   const { fleet } = nodes;
   nodes.loseMajority();
