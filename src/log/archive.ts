@@ -63,6 +63,9 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
  * - An object's name has the term of its volume's entry. No entry of an older term can commit after the entry at `index`.
  * - No new volume begins before `nextToArchive`, which never goes back.
  *
+ * An orphan up to `configurationTerm`, the term of the last change of members, stays until its records are trimmed. A removed node may
+ * hold its entry, and a forced recovery there commits that entry.
+ *
  * An object of a newer term is left alone: its entry may still come. Or a forced recovery gave this cluster up, and the
  * object belongs to the survivor, whose terms are all newer. All groups of a cluster share their archive, so an object outside of
  * the group's `slots` is left alone too. A group that splits off after `index` has only newer terms. For `known`, see `firstNeeded`.
@@ -70,8 +73,7 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
 export function isObsolete(
   name: string,
   view: LogView,
-  index: Index,
-  term: Term,
+  { index, term, configurationTerm }: Moment,
   known?: Map<LogId, number>,
   slots = allSlots,
 ): boolean {
@@ -79,10 +81,18 @@ export function isObsolete(
   if (named === null || named.log > index || named.term > term || !hasSlot(slots, named.slot)) return false;
   const { log, from, until } = named;
   if (until <= firstNeeded(log, view, known)) return true;
+  if (named.term <= configurationTerm) return false;
   const [volume] = view.volumes(log, from, 1);
   if (volume !== undefined && nameOf(log, volume) === name) return false;
   const life = presentLife(log, view);
   return named.term < term || life === null || from < nextToArchive(life, view);
+}
+
+/** A committed entry that all members hold, and the term of the newest configuration: 0 if the members have never changed. */
+interface Moment {
+  readonly index: Index;
+  readonly term: Term;
+  readonly configurationTerm: Term;
 }
 
 /** The fields in the name of a volume's object. */

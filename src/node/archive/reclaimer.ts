@@ -107,15 +107,16 @@ export class Reclaimer {
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
-    const { storage, intact } = this.#parts;
+    const { storage, raft, intact } = this.#parts;
     const index = this.#heldByAll();
     if (index === null) return [];
     const term = storage.term(index);
     if (term === null) return [];
+    const moment = { index, term, configurationTerm: storage.term(raft.state.configurationIndex) ?? term };
     const view = storage.view(index);
     const known = new Map<LogId, number>();
     const slots = this.#parts.splits.slotsAt(index);
-    return names.filter((name) => intact(() => isObsolete(name, view, index, term, known, slots)));
+    return names.filter((name) => intact(() => isObsolete(name, view, moment, known, slots)));
   }
 
   /**

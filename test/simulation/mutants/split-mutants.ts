@@ -92,8 +92,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the reclaimer sweeps the slots of other groups",
     file: "src/node/archive/reclaimer.ts",
-    original: "isObsolete(name, view, index, term, known, slots)",
-    fault: "isObsolete(name, view, index, term, known)",
+    original: "isObsolete(name, view, moment, known, slots)",
+    fault: "isObsolete(name, view, moment, known)",
     seed: 15,
   },
   {
