@@ -39,6 +39,8 @@ export const cancels = (cut: Cut, { at, recoveryTerm = 0 }: Cut): boolean =>
 export interface Split extends Cut {
   /** The old group's last forced recovery at the time of the plan: see `Configuration`. */
   readonly recoveryTerm: number;
+  /** The old group's voters at the time of the plan. Node 1 of the new group copies the first one, and so on. */
+  readonly voters: readonly NodeId[];
   /** The old group, and the nodes by which the new group can find it: its first nodes, and its voters at the time of the plan. */
   readonly origin: {
     readonly group: string;
@@ -62,11 +64,11 @@ export const STEP_PREFIX = "g:";
 export const stepKey = (at: number, step: Step): string => `${STEP_PREFIX}${at}:${step}`;
 
 /** The value of the step `planned`. */
-export const encodePlan = (
-  regions: readonly string[],
-  recoveryTerm: number,
-  { group, nodes }: Split["origin"],
-): Uint8Array => pack([regions, recoveryTerm, group, nodes.map(({ id, region }) => [id, region])]);
+export function encodePlan(plan: Pick<Split, "regions" | "recoveryTerm" | "voters" | "origin">): Uint8Array {
+  const { regions, recoveryTerm, voters, origin } = plan;
+  const nodes = origin.nodes.map(({ id, region }) => [id, region]);
+  return pack([regions, recoveryTerm, voters, origin.group, nodes]);
+}
 
 /** The value of a later step. Only `split` names a leader. */
 export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
@@ -84,7 +86,7 @@ export function splitsIn(documents: readonly Document[]): readonly Split[] {
   return [...splits.values()];
 }
 
-function planOf(at: number, [regions, recoveryTerm, group, known]: readonly unknown[]): Split {
+function planOf(at: number, [regions, recoveryTerm, voters, group, known]: readonly unknown[]): Split {
   const steps = {
     planned: NEVER,
     split: NEVER,
@@ -97,7 +99,8 @@ function planOf(at: number, [regions, recoveryTerm, group, known]: readonly unkn
   const nodes = toList(known)
     .map((node) => toList(node))
     .map(([id, region]) => ({ id: toNatural(id), region: toText(region) }));
-  return { ...plan, origin: { group: toText(group), nodes }, leader: null, steps, timestamp: 0 };
+  const origin = { group: toText(group), nodes };
+  return { ...plan, voters: toList(voters).map(toNatural), origin, leader: null, steps, timestamp: 0 };
 }
 
 /** Whether the data of an entry may be a step. Only documents are decoded, because every written entry is checked. */

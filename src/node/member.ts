@@ -19,6 +19,7 @@ import { PartCache } from "./archive/part-cache.ts";
 import { Reclaimer } from "./archive/reclaimer.ts";
 import { BriefWake } from "./brief-wake.ts";
 import { Compaction } from "./chores/compaction.ts";
+import { Dismissal } from "./chores/dismissal.ts";
 import { type Notes, parseNotes } from "./chores/notes.ts";
 import { Notifier } from "./chores/notifier.ts";
 import { Placement, rankIn } from "./chores/placement.ts";
@@ -80,6 +81,7 @@ export class Member {
   readonly #archiving: readonly [Archiver, Reclaimer] | readonly [];
   readonly #scrubber: Scrubber;
   readonly #notifier: Notifier;
+  readonly #dismissal: Dismissal;
   readonly #briefWake: BriefWake;
   #inputs: Input[] = [];
   /** The output of the current cycle. */
@@ -137,6 +139,7 @@ export class Member {
     this.#sweeper = new Sweeper(node, notes);
     this.#archiving = this.#openArchive(node, options, notes);
     this.#notifier = new Notifier(node, notes);
+    this.#dismissal = new Dismissal(node, notes);
     this.#briefWake = new BriefWake(raft, host, options.heartbeatMs, () => this.armAlarm());
     this.counters = new NodeCounters(() => host.now());
     // A node that starts asleep knows its leader already.
@@ -214,6 +217,16 @@ export class Member {
   unreachable(peer: NodeId): void {
     this.counters.lost(peer);
     this.#enter(() => this.raft.unreachable(peer));
+  }
+
+  /** Stops this node for good, if a forced recovery in `recoveryTerm` has given it up. Calls `done` once that is written. */
+  dismiss(recoveryTerm: number, done: () => void): void {
+    this.#enter(() => {
+      serveJoining(this.#parts);
+      this.raft.dismiss(recoveryTerm, this.now());
+      this.#take(null);
+      done();
+    });
   }
 
   /** Serves a request. Returns a function that gives the request up, for when its caller is gone. */
@@ -304,6 +317,7 @@ export class Member {
   /** Does the chores: at each alarm, and at a leader once more before its cluster sleeps. */
   #doChores(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
+    this.#dismissal.review();
     // The other chores would take all logs for those of another group.
     if (this.splits.isDamaged) return;
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
@@ -335,7 +349,7 @@ export class Member {
     return isTaken;
   }
 
-  /** Makes sure that the alarm rings when consensus, a sweep or a notification next needs it. */
+  /** Makes sure that the alarm rings when consensus or a chore next needs it. */
   armAlarm(): void {
     const { reviewAt } = this.#notifier;
     if (reviewAt !== null) this.#host.wakeAt(reviewAt);
@@ -346,7 +360,8 @@ export class Member {
     const dueAt = isOverdue ? this.now() + options.heartbeatMs : this.raft.wakeAt();
     // No sweep runs while a step is damaged, so its time would stay in the past too.
     const sweepAt = this.splits.isDamaged ? null : this.#sweeper.reviewAt;
-    for (const at of [dueAt, sweepAt]) if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
+    for (const at of [dueAt, sweepAt, this.#dismissal.reviewAt])
+      if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
   }
 
   #enter(input: Input): void {
@@ -475,6 +490,7 @@ export class Member {
       this.#storageLimit,
       this.#parts.quotas,
       this.#notifier,
+      this.#dismissal,
       this.growth,
     ];
     return { ...persist, notes: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };

@@ -5,6 +5,7 @@ import {
   type Identity,
   isMember,
   isSameIdentity,
+  type Members,
   membersOf,
   partOf,
   votersIn,
@@ -16,9 +17,9 @@ import type { NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
 import type {
   Answer,
+  DismissRequest,
   FoundAnswer,
   FoundRequest,
-  Members,
   Offspring,
   Request,
 } from "../transport/protocol.ts";
@@ -91,10 +92,20 @@ export class Node {
   membersAfter(known: ConfigurationMark): Members | null {
     const state = this.#member?.raft.state;
     if (state === undefined) return null;
+    const successors = this.#successors;
+    if (successors !== null) return compareMarks(markOfMembers(successors), known) > 0 ? successors : null;
     const { configuration } = state;
     const { recoveryTerm, index: configurationIndex } = lowestMark(state);
     if (compareMarks({ recoveryTerm, index: configurationIndex }, known) <= 0) return null;
     return { members: votersIn(configuration), configurationIndex, recoveryTerm };
+  }
+
+  /** The members of the group that has given this node up. Null: it has named none, or this node was recovered since. */
+  get #successors(): Members | null {
+    const successors = this.#boot?.successors;
+    return successors && successors.recoveryTerm > (this.configuration?.recoveryTerm ?? 0)
+      ? successors
+      : null;
   }
 
   /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another identity already. */
@@ -147,19 +158,41 @@ export class Node {
       return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
     }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
-    else if (request.kind === "recover" && this.#boot && isSign(this.#boot.identity))
-      answer({ kind: "failure", reason: "not-leader", leader: null });
+    else if (request.kind === "dismiss") this.#dismiss(request, answer);
+    else if (request.kind !== "recover" && this.#successors !== null) answer(notLeader);
+    else if (request.kind === "recover" && this.#boot && isSign(this.#boot.identity)) answer(notLeader);
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
-    else if (this.#founding === null) answer({ kind: "failure", reason: "no-such-cluster", leader: null });
+    else if (this.#founding === null) answer(noSuchCluster);
     else {
       const since = this.#host.now();
       this.#founding.hold(request, timeoutMs / 2, () => {
         const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));
-        if (this.#member === null) answer({ kind: "failure", reason: "not-leader", leader: null });
+        if (this.#member === null) answer(notLeader);
         else serveIn(this.#member, request, leftMs, mayHandOn, answer);
       });
     }
     return () => {};
+  }
+
+  /** Stops a node that was given up. One that is only prepared starts for that, because a late message could start it too. */
+  #dismiss({ successors }: DismissRequest, answer: (answer: Answer) => void): void {
+    this.start();
+    const member = this.#member;
+    if (member === null) {
+      // A node that still pulls may be born later. Any other one never takes part.
+      answer(this.#founding?.state === "pulling" ? notLeader : noSuchCluster);
+      return;
+    }
+    member.dismiss(successors.recoveryTerm, () => {
+      const { configuration } = member.raft.state;
+      const known = this.#successors;
+      const isNews = known === null || compareMarks(markOfMembers(successors), markOfMembers(known)) > 0;
+      if (this.#boot !== null && isNews && successors.recoveryTerm > configuration.recoveryTerm) {
+        this.#host.storage.setSuccessors(successors);
+        this.#boot = { ...this.#boot, successors };
+      }
+      answer({ kind: "dismissed", nextId: configuration.nextId });
+    });
   }
 
   /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not born again. */
@@ -218,6 +251,14 @@ export class Node {
     return status && hasGivenUp ? { ...status, isRemoved: true } : status;
   }
 }
+
+const notLeader: Answer = { kind: "failure", reason: "not-leader", leader: null };
+const noSuchCluster: Answer = { kind: "failure", reason: "no-such-cluster", leader: null };
+
+const markOfMembers = ({ recoveryTerm, configurationIndex: index }: Members): ConfigurationMark => ({
+  recoveryTerm,
+  index,
+});
 
 /**
  * Whether a node was removed, has lost its storage, and was set up again only to name the members (`leaveSigns`). It has forgotten its

@@ -150,8 +150,17 @@ export interface Origin {
   /** The index of the plan in that group's log, and the group's `recoveryTerm` then. */
   readonly index: Index;
   readonly recoveryTerm: number;
-  /** The members to pull rows from, the best first. */
+  /** The members to pull rows from. The first is the one that this node copies. */
   readonly members: readonly { readonly id: NodeId; readonly region: string }[];
+}
+
+/** The members to ask: all that elect and commit, in either half of a joint configuration. */
+export interface Members {
+  readonly members: readonly { readonly id: NodeId; readonly region: string }[];
+  /** The index of their configuration. The newest configuration counts. */
+  readonly configurationIndex: Index;
+  /** See `compareMarks`. */
+  readonly recoveryTerm: number;
 }
 
 /** Node `id` of a new cluster whose nodes 1, 2 … live in `regions`. */

@@ -49,7 +49,7 @@ export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: numbe
  * A removal is final, so even a late `Removed` is true. Only a leader that is awake ignores the message, because it may be
  * completing its own removal. But that leader stops too if a newer `recoveryTerm` proves that it was given up.
  */
-export function onRemoved(state: State, { recoveryTerm }: Removed, now: number): void {
+export function onRemoved(state: State, { recoveryTerm }: Pick<Removed, "recoveryTerm">, now: number): void {
   const wasGivenUp = recoveryTerm > state.configuration.recoveryTerm;
   if (state.role.name === "leader" && state.sleepMark === null && !wasGivenUp) return;
   wake(state, now);

@@ -1,6 +1,6 @@
 import { onOwnLogDurable } from "./answers.ts";
 import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
-import { campaign, canLead, onOwnVoteDurable } from "./election.ts";
+import { campaign, canLead, onOwnVoteDurable, onRemoved } from "./election.ts";
 import { firstFormat } from "./format.ts";
 import { appendCommand, appendNoop, quorumHeardAt } from "./leader.ts";
 import {
@@ -135,6 +135,13 @@ export class Raft {
     this.#expectAwake();
     const index = forceRecovery(this.#state, lost, timestamp, now);
     return typeof index === "string" ? index : { index, term: this.#state.currentTerm };
+  }
+
+  /** Stops this node for good, if a forced recovery in `recoveryTerm` has given it up. */
+  dismiss(recoveryTerm: Term, now: number): void {
+    const state = this.#state;
+    this.#expectTaken();
+    if (recoveryTerm > state.configuration.recoveryTerm) onRemoved(state, { recoveryTerm }, now);
   }
 
   /** Does what is due: starts an election, steps down if no majority was heard, ends a late transfer, probes absent peers. */

@@ -6,7 +6,7 @@ import type { Cut } from "../log/splits.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { NodeAddress } from "../transport/protocol.ts";
 import { assertWithin } from "./jurisdiction.ts";
-import { isRegion } from "./regions.ts";
+import { isRegion, neighbourOf } from "./regions.ts";
 
 /** The most nodes of a cluster. At its bootstrap their number is odd. */
 export const NODES_MAX = 7;
@@ -42,6 +42,11 @@ export function groupsOf({ name, regions, groups: wish }: Cluster, groups = wish
 /** The group that a split has made in a cluster. */
 export function splitOff({ name, groups }: Cluster, { at, regions }: Cut): Cluster {
   return { ...clusterOf(groupNameAt(clusterNameOf(name), at), regions, groups), isSplitOff: true };
+}
+
+/** The address of a group's witness (decision 3). All first nodes may be in one region, and lose their storage with it. */
+export function witnessOf({ name, regions: [first = ""] }: Cluster): NodeAddress {
+  return { cluster: name, id: 0, region: neighbourOf(first) };
 }
 
 /** The number of groups, as a node's identity has it. */

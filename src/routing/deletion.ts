@@ -6,7 +6,7 @@ import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliver
 import type { NodeAddress, Offspring } from "../transport/protocol.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll } from "./bootstrap.ts";
-import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
+import { type Cluster, groupsOf, splitOff, witnessOf } from "./cluster.ts";
 import { clusterNotFound, type Listed } from "./directory.ts";
 import { deliverersOf } from "./jurisdiction.ts";
 import { type Api, leftMs } from "./visit.ts";
@@ -146,12 +146,13 @@ async function tellNodes(
   if (failed !== undefined) throw failed.reason;
 }
 
-/** The nodes that the catalogue names: those of the bootstrap's groups. */
+/** The nodes that the catalogue names: those of the bootstrap's groups, with their witnesses. */
 function listedNodes(listed: Listed): readonly NodeAddress[] {
   const ids = Array.from({ length: listed.nodes }, (_, at) => at + 1);
-  return groupsOf(listed.cluster).flatMap(({ name: cluster, regions }) =>
-    ids.map((id) => ({ cluster, id, region: regions[id - 1] ?? "" })),
-  );
+  return groupsOf(listed.cluster).flatMap((group) => [
+    ...ids.map((id) => ({ cluster: group.name, id, region: group.regions[id - 1] ?? "" })),
+    witnessOf(group),
+  ]);
 }
 
 /** The addresses of a group's offspring. The nodes of a plan need their regions, because this may be the call that places them. */
@@ -161,7 +162,9 @@ function addressesOf(
   offspring: Offspring | null,
 ): readonly NodeAddress[] {
   const { added = [], splits = [] } = offspring ?? {};
-  const founded = splits.flatMap((cut) => splitOff(cluster, cut).members);
+  const founded = splits
+    .map((cut) => splitOff(cluster, cut))
+    .flatMap((one) => [...one.members, witnessOf(one)]);
   return [...added.map((id) => ({ cluster: group, id, region: "" })), ...founded];
 }
 

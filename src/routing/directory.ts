@@ -7,9 +7,10 @@ import type { Command } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import type { Page } from "../transport/protocol.ts";
 import { clusterDeleted, isGroupLost } from "./attempts.ts";
-import { reachingAll, statusOf } from "./bootstrap.ts";
+import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, clusterOf, inIdentity, mainCluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
+import { statusOf } from "./survey.ts";
 import type { Roster } from "./targets.ts";
 import type { Call } from "./world.ts";
 

@@ -146,7 +146,8 @@ export class Groups {
         followed.clear();
         // The group that refused has named its splits. A new isolate also learns so how many groups there are.
         if (isProblem(error, "moved")) continue;
-        if (isProblem(error, "no-leader") && group.isSplitOff) await this.#askOrigin(call, group);
+        const isSilent = isProblem(error, "no-leader") || isProblem(error, "outcome-unknown");
+        if (isSilent && group.isSplitOff) await this.#askOrigin(call, group);
         if (this.holder(cluster, name).group.name === group.name) throw error;
         // The witness of a lost first group has told how many groups there are.
         if (isGroupLost(error)) continue;

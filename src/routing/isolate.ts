@@ -33,7 +33,7 @@ export function objectNodes(env: NodesEnv): Nodes {
       return prepareNode(namespace, address, identity);
     },
     start: (address) => startNode(namespace, address),
-    witness: (address, groups) => askWitness(namespace, address, groups),
+    witness: (address, news) => askWitness(namespace, address, news),
     tellDeletion: (address, deletion) => tellDeletion(namespace, address, deletion),
     socket: (address, opening, timeoutMs) => openSocket(namespace, address, opening, timeoutMs),
     abort: (address) => abortNode(namespace, address),

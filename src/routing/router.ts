@@ -1,4 +1,4 @@
-import { nullIfProblem, Problem } from "../http/problem.ts";
+import { Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import type { OutcomeOf } from "../log/outcome.ts";
 import { clusterNameOf } from "../log/slot.ts";
@@ -25,10 +25,11 @@ import type {
 import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { Attempts, canRepeat, failureProblem, groupLost } from "./attempts.ts";
-import { bootstrap, isEmpty, reachingAll, type Survey, search, survey } from "./bootstrap.ts";
+import { bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
+import { inTime, type Survey, search, survey } from "./survey.ts";
 import { LeaderHints, type Roster, SilentNodes, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
@@ -178,8 +179,8 @@ export class Router {
   }
 
   /**
-   * Asks the members of a group for their status, as `survey` does, and learns newer members. If none has its storage, it searches the
-   * group.
+   * Asks the members of a group for their status, as `survey` does, and learns newer members. If they have no leader and one is
+   * empty, it searches the group.
    */
   async survey(
     call: Call,
@@ -188,45 +189,29 @@ export class Router {
     heard?: (status: Status) => void,
   ): Promise<Survey> {
     const until = this.#world.now() + timeoutMs;
-    const leftMs = (): number => until - this.#world.now();
     const seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, heard);
     this.#learnFrom(cluster, seen);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
-    if (!isEmpty(seen)) {
-      // The known members may be former ones that lead nowhere, while a first node names the present ones.
-      const others = cluster.members.filter(({ id }) => !seen.found.has(id));
-      const again = await survey(call.nodes, others, leftMs(), heard);
-      return this.#learnFrom(cluster, again) ? again : seen;
-    }
-    const found = await this.#search(call, cluster, leftMs());
+    // The nodes of a group that is only planned must be empty.
+    if (cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name))
+      return seen;
+    const searching = search(call.nodes, cluster, this.#roster.present(cluster).members);
+    const found = await inTime(until - this.#world.now(), searching, null);
     if (found === null) return seen;
-    if (found === "new") return { ...seen, emptiness: found };
-    for (const status of found.statuses) heard?.(status);
-    this.#learnFrom(cluster, found);
-    return found;
+    if (found.groups !== null) this.#roster.learnGroups(cluster, found.groups);
+    for (const status of found.seen.statuses) heard?.(status);
+    this.#learnFrom(cluster, found.seen);
+    return found.seen;
   }
 
-  /** Whether a survey has named newer members. */
-  #learnFrom(cluster: Cluster, { statuses }: Survey): boolean {
-    const before = this.#roster.present(cluster);
+  /** Learns the newest members that a survey has named. */
+  #learnFrom(cluster: Cluster, { statuses }: Survey): void {
     for (const { configuration, configurationIndex: index, commitIndex } of statuses) {
       // The index of an uncommitted configuration proves nothing: see `lowestMark`.
       const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
       const { recoveryTerm } = configuration;
       this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex, recoveryTerm });
     }
-    return this.#roster.present(cluster) !== before;
-  }
-
-  /** As `search`. Null: it has not ended in time, or the group is only planned, so that its nodes must be empty. */
-  async #search({ nodes }: Call, cluster: Cluster, timeoutMs: number): Promise<Survey | "new" | null> {
-    if (cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name))
-      return null;
-    const searching = search(nodes, cluster, this.#roster.present(cluster).members);
-    const found = await reachingAll(timeoutMs, searching, "").catch(nullIfProblem);
-    if (found === null || found === "new") return found;
-    this.#roster.learnGroups(cluster, found.groups);
-    return found.seen;
   }
 
   /**

@@ -1,9 +1,9 @@
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf, firstSlotOf, groupNameAt } from "../log/slot.ts";
 import { type Cut, cancels } from "../log/splits.ts";
-import { type ConfigurationMark, compareMarks } from "../raft/configuration.ts";
+import { type ConfigurationMark, compareMarks, type Members } from "../raft/configuration.ts";
 import { toIndex } from "../raft/types.ts";
-import type { Failure, Members, NodeAddress } from "../transport/protocol.ts";
+import type { Failure, NodeAddress } from "../transport/protocol.ts";
 import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
 
 /** The node to send a command to, and how. */

@@ -3,7 +3,7 @@ import type { AppEnv, Env } from "../http/env.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "../transport/answers.ts";
-import type { Deletion } from "../transport/calls.ts";
+import type { Deletion, Witnessed } from "../transport/calls.ts";
 import type { Carried, NodeAddress, Offspring, Reply, Request } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
 import { type Place, placeOf } from "./regions.ts";
@@ -76,8 +76,8 @@ export interface Nodes {
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
   /** Lets a node take part. False: it was never prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** The number of groups that the witness of this node's group has, after it has stored `groups`. Null: the group was never prepared. */
-  witness(address: NodeAddress, groups: number | null): Promise<number | null>;
+  /** What a witness remembers, after it has stored `news`. Null: nothing. */
+  witness(address: NodeAddress, news: Witnessed | null): Promise<Witnessed | null>;
   /** Tells a node that its cluster is deleted, or serves again. Null: it belongs to no cluster. */
   tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */

@@ -1,4 +1,4 @@
-import type { Identity, Phase } from "../raft/configuration.ts";
+import type { Identity, Members, Phase } from "../raft/configuration.ts";
 import type { HardState, Index, NodeId, SleepMark, SnapshotMark } from "../raft/types.ts";
 import { type Boot, StorageError } from "./contract.ts";
 import { firstRow, type Sql } from "./database.ts";
@@ -44,7 +44,7 @@ export function readBoot(sql: Sql): Boot {
   const row = firstRow<NodeRow>(sql, "SELECT *, EXISTS (SELECT 1 FROM removal) AS is_removed FROM node");
   if (row === null) throw impossible("the node has a schema and no identity");
   const { phase, current_term: currentTerm, voted_for: votedFor, sleep_notes: notes } = row;
-  const identity = parseIdentity(row.identity);
+  const identity = parseJson<Identity>(row.identity, "the identity");
   const hardState: HardState = { currentTerm, votedFor, ...(row.is_removed === 1 && { isRemoved: true }) };
   const snapshot = { index: row.snapshot_index, term: row.snapshot_term, readableIndex: row.readable_index };
   const { lastIndex, lastTerm } = readEnd(sql, snapshot);
@@ -53,7 +53,10 @@ export function readBoot(sql: Sql): Boot {
   const sleepMark = sleepMarkInForce(row, lastIndex);
   checkNeighbours(sql, snapshot, lastIndex - (sleepMark === null ? checkedRows : checkedRowsAsleep));
   const noted = sleepMark !== null && notes !== null && { notes };
-  return { identity, phase, hardState, sleepMark, snapshot, ...noted, lastIndex, lastTerm };
+  const named = row.successors !== null && {
+    successors: parseJson<Members>(row.successors, "the list of successors"),
+  };
+  return { identity, phase, hardState, sleepMark, snapshot, ...noted, ...named, lastIndex, lastTerm };
 }
 
 function impossible(message: string, index: Index | null = null): StorageError {
@@ -71,6 +74,7 @@ interface NodeRow {
   sleep_round: number | null;
   sleep_notes: string | null;
   sleep_absent: string | null;
+  successors: string | null;
   snapshot_index: Index;
   snapshot_term: number;
   readable_index: Index;
@@ -89,11 +93,11 @@ function sleepMarkInForce(row: NodeRow, lastIndex: Index): SleepMark | null {
   return row.sleep_absent ? { ...mark, absent: row.sleep_absent.split(",").map(Number) } : mark;
 }
 
-function parseIdentity(json: string): Identity {
+function parseJson<T>(json: string, what: string): T {
   try {
     return JSON.parse(json);
   } catch (cause) {
-    throw new StorageError("impossible-state", "the identity is not JSON", null, { cause });
+    throw new StorageError("impossible-state", `${what} is not JSON`, null, { cause });
   }
 }
 

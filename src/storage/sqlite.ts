@@ -1,4 +1,4 @@
-import type { Identity } from "../raft/configuration.ts";
+import type { Identity, Members } from "../raft/configuration.ts";
 import { type Persist, voidsMark } from "../raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
 import {
@@ -72,6 +72,10 @@ export class SqliteStorage extends SqliteReads implements Storage {
 
   start(): void {
     this.sql.exec("UPDATE node SET phase = 'started'");
+  }
+
+  setSuccessors(successors: Members): void {
+    this.sql.exec("UPDATE node SET successors = ?", JSON.stringify(successors));
   }
 
   transaction<T>(body: () => T): T {

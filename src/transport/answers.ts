@@ -24,6 +24,7 @@ const answerKinds = {
   transfer: ["transferring"],
   members: ["members", "members-refused"],
   recover: ["members", "recover-refused"],
+  dismiss: ["dismissed"],
   split: ["split", "split-refused"],
   found: ["found"],
   query: ["result"],

@@ -154,16 +154,21 @@ export async function startNode(nodes: DurableObjectNamespace, address: NodeAddr
   return control(nodes, address, paths.start);
 }
 
-/**
- * Asks the witness of a node's group how many groups the cluster had when all nodes of this group were prepared (decision 3). Null: that
- * has not happened. The witness first stores `groups`, if there is such a number. It lives in the address's region. Throws `TransportError`.
- */
+/** What the witness of a group remembers (decision 3). */
+export interface Witnessed {
+  /** How many groups the cluster had at its bootstrap. */
+  readonly groups: number;
+  /** The highest number of a node that was set up for the group. It never goes back. */
+  readonly lastId: number;
+}
+
+/** Asks a witness, which first stores `news`. Null: it has never stored any. Throws `TransportError`. */
 export function askWitness(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
-  groups: number | null,
-): Promise<number | null> {
-  return control(nodes, { ...address, id: 0 }, paths.witness, { groups });
+  news: Witnessed | null,
+): Promise<Witnessed | null> {
+  return control(nodes, address, paths.witness, { news });
 }
 
 /**

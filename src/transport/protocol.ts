@@ -4,7 +4,7 @@ import type { Slots } from "../log/slot.ts";
 import type { Cut } from "../log/splits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../log/types.ts";
 import type { Document } from "../log/view.ts";
-import type { Configuration, Identity, Origin } from "../raft/configuration.ts";
+import type { Configuration, Identity, Members, Origin } from "../raft/configuration.ts";
 import type { ChangeRefusal, MembersChange, RecoveryRefusal } from "../raft/membership.ts";
 import type { Asker } from "../raft/state.ts";
 import type { Entry, Index, NodeId } from "../raft/types.ts";
@@ -41,6 +41,7 @@ export type Request = Carried &
     | TransferRequest
     | MembersRequest
     | RecoverRequest
+    | DismissRequest
     | SplitRequest
     | FoundRequest
     | QueryRequest
@@ -84,6 +85,8 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   /** At least one. */
   readonly commands: readonly C[];
   readonly near?: NodeId;
+  /** The commands write lost aliases again. The group takes them also for the slots of an open split, which may come back. */
+  readonly isRepair?: true;
 }
 
 /** Asks the leader to hand over to a peer. Asking twice has the same effect as asking once. */
@@ -103,6 +106,13 @@ export interface RecoverRequest {
   readonly kind: "recover";
   /** All other members, which are given up. */
   readonly lost: readonly NodeId[];
+}
+
+/** The leader of a recovered group calls a node that is no member. The node stops for good, unless it knows that recovery or a later one. */
+export interface DismissRequest {
+  readonly kind: "dismiss";
+  /** The committed members, to which the node sends its callers from then on. */
+  readonly successors: Members;
 }
 
 /** Asks the leader to plan a split of its group, or to cancel the split at a slot. */
@@ -212,6 +222,8 @@ export interface RowsQuery {
 export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
   readonly kind: "pull";
   readonly at: number;
+  /** The new node copies another member. So a follower gives it rows only after the step `split`, when the moved logs wait. */
+  readonly isSpare?: boolean;
 }
 
 /** Batches of one life of a log that are in volumes, for a backup. */
@@ -258,6 +270,8 @@ export type Answer = Mapped &
     | MembersAnswer
     | MembersRefused
     | RecoverRefused
+    /** The node has stopped, or need not. The members that it knows have numbers below `nextId`. */
+    | { readonly kind: "dismissed"; readonly nextId: NodeId }
     | SplitAnswer
     | FoundAnswer
     | QueryAnswer
@@ -538,15 +552,6 @@ export const failureReasons = [
 ] as const;
 
 export type FailureReason = (typeof failureReasons)[number];
-
-/** The members to ask: all that elect and commit, in either half of a joint configuration. */
-export interface Members {
-  readonly members: readonly { readonly id: NodeId; readonly region: string }[];
-  /** The index of their configuration. The newest configuration counts. */
-  readonly configurationIndex: Index;
-  /** See `compareMarks`. */
-  readonly recoveryTerm: number;
-}
 
 /** An answer, and the members if the caller knows only an older configuration. */
 export interface Reply<A extends Answer = Answer> {

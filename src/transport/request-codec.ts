@@ -1,13 +1,13 @@
 import { CodecError, pack, toNatural, unpack } from "../log/packed.ts";
 import { sliceBatch } from "../log/records.ts";
 import { type StoredBatch, toSeq } from "../log/types.ts";
+import type { Members } from "../raft/configuration.ts";
 import type { Index } from "../raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
 import {
   type Answer,
   type Failure,
   failureReasons,
-  type Members,
   type Page,
   type Reply,
   type Request,

@@ -1,4 +1,5 @@
 import { noEffects } from "../../src/raft/boot.ts";
+import type { Members } from "../../src/raft/configuration.ts";
 import { type Configuration, membersOf, partOf, votersOf } from "../../src/raft/configuration.ts";
 import {
   type ChangeRefusal,
@@ -8,7 +9,7 @@ import {
 } from "../../src/raft/membership.ts";
 import type { Leader, State } from "../../src/raft/state.ts";
 import { type Index, toIndex } from "../../src/raft/types.ts";
-import type { Answer, Members } from "../../src/transport/protocol.ts";
+import type { Answer } from "../../src/transport/protocol.ts";
 import type { PeerStatus } from "../../src/transport/status.ts";
 
 /** A configuration and where it stands. */

@@ -4,6 +4,7 @@ import { firstSlotsOf, type Home } from "../../src/log/slot.ts";
 import type { Command } from "../../src/log/types.ts";
 import { isForeign } from "../../src/node/groups/splits.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
+import type { Members } from "../../src/raft/configuration.ts";
 import {
   bootstrapIdentity,
   compareMarks,
@@ -19,12 +20,11 @@ import type { AskOptions, Nodes } from "../../src/routing/world.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
-import type { Deletion } from "../../src/transport/calls.ts";
+import type { Deletion, Witnessed } from "../../src/transport/calls.ts";
 import type {
   Answer,
   Failure,
   FailureReason,
-  Members,
   NodeAddress,
   Offspring,
   OutcomeAnswer,
@@ -94,7 +94,7 @@ export class FakeNodes implements Nodes {
   /** Nodes that sleep, as `cluster/id`. */
   readonly asleep = new Set<string>();
   /** What the witness of each group has. */
-  readonly witnessed = new Map<string, number>();
+  readonly witnessed = new Map<string, Witnessed>();
   readonly #nodes = new Map<string, FakeNode>();
   readonly #logs = new Map<string, Storage>();
 
@@ -165,9 +165,9 @@ export class FakeNodes implements Nodes {
     return true;
   }
 
-  async witness({ cluster }: NodeAddress, groups: number | null): Promise<number | null> {
+  async witness({ cluster }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
     if (this.down.has(`${cluster}/0`)) throw new TransportError("down");
-    if (groups !== null) this.witnessed.set(cluster, groups);
+    if (news !== null) this.witnessed.set(cluster, news);
     return this.witnessed.get(cluster) ?? null;
   }
 

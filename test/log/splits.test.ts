@@ -17,7 +17,8 @@ import { madeLog } from "../storage/fixture.ts";
 
 const regions = ["weur", "enam", "apac"];
 const origin = { group: "main", nodes: [{ id: 4, region: "weur" }] };
-const plan = encodePlan(regions, 1.7e12, origin);
+const planned = { regions, recoveryTerm: 1.7e12, voters: [2, 3, 4], origin };
+const plan = encodePlan(planned);
 const none = {
   planned: NEVER,
   split: NEVER,
@@ -40,7 +41,6 @@ describe("the documents of steps", () => {
       stepAt(7, 0x8000, "released"),
       stepAt(5, 0x8000, "split", encodeStep(2)),
     ];
-    const planned = { regions, recoveryTerm: 1.7e12, origin };
     const steps = { ...none, planned: 3, split: 5, released: 7, cleared: 8 };
     expect(splitsIn(documents)).toEqual([
       { ...planned, at: 0x8000, leader: 2, timestamp: 800, steps },

@@ -84,6 +84,28 @@ test.each([
     expect(fleet.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
 });
 
+test.each([
+  ["all members answer", 0],
+  ["only that follower answers at first", 3_000],
+])("a record that a follower has compacted by mistake is missing at only one new follower if %s", (_, ms) => {
+  const fleet = filled();
+  const lastBatch = "idx = (SELECT max(idx) FROM entries)";
+  const wrong = `UPDATE entries SET log = (SELECT log FROM entries WHERE name = ?) WHERE ${lastBatch}`;
+  fleet.host("main/2").database.sql.exec(wrong, low);
+  fleet.ask("main/1", doing({ kind: "delete", name: low }));
+  fleet.pass(15_000);
+  for (const node of newNodes) {
+    const host = fleet.host(node);
+    const [ask, until] = [host.ask.bind(host), host.now() + ms];
+    host.ask = (to, request, timeoutMs, done) =>
+      to.id === 2 || host.now() >= until ? ask(to, request, timeoutMs, done) : done(null);
+  }
+  split(fleet);
+  const tails = newNodes.map((node) => fleet.ask(node, described(high)));
+  expect(tails).toMatchObject([3, 2, 3].map((tail) => ({ result: { tail } })));
+  expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+});
+
 test.each<[string, (page: Pulled) => Partial<Pulled>]>([
   ["a wrong end", ({ upTo }) => ({ upTo: toIndex(upTo + 64) })],
   ["no rows", () => ({ entries: [] })],

@@ -207,7 +207,7 @@ describe("a cluster that splits", () => {
   let fleet: Fleet;
   const inFleet = (name: string) => fleet.node(name.replace("eu", "main"));
   const nodesOf = (...groups: readonly string[]) =>
-    groups.flatMap((group) => [1, 2, 3].map((id) => `${group}/${id}`));
+    groups.flatMap((group) => [0, 1, 2, 3].map((id) => `${group}/${id}`));
   const toldOf = (eraseAt: number | null) =>
     [...nodes.deletions].flatMap(([name, deletion]) => (deletion.eraseAt === eraseAt ? name : [])).sort();
 
@@ -234,7 +234,7 @@ describe("a cluster that splits", () => {
     const all = nodesOf("eu", "eu~4", "eu~8", "eu~8001", "eu~c").sort();
     await isolate().delete();
     expect(toldOf(1_000)).toEqual(all);
-    expect(nodesOf("eu~4").map((name) => nodes.touched.get(name))).toEqual(["wnam", "enam", "weur"]);
+    expect(nodesOf("eu~4").map((name) => nodes.touched.get(name))).toEqual(["enam", "wnam", "enam", "weur"]);
     await isolate().undelete();
     expect(toldOf(null)).toEqual(all);
     expect(fleet.node("main~8001/1").offspring?.splits).toMatchObject([{ at: 0xc000 }]);
@@ -248,7 +248,7 @@ describe("a cluster that splits", () => {
     };
     nodes.down.add("eu/1");
     await expect(isolate().delete()).rejects.toMatchObject({ kind: "cluster-incomplete" });
-    expect(toldOf(1_000)).toEqual(["eu/2", "eu/3", ...nodesOf("eu~8")]);
+    expect(toldOf(1_000)).toEqual(["eu/0", "eu/2", "eu/3", ...nodesOf("eu~8")]);
   });
 
   test("is deleted at the nodes that a new group has added", async () => {

@@ -4,6 +4,7 @@ import type { NodeOptions } from "../../src/node/options.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { AskOptions, Nodes, World } from "../../src/routing/world.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
+import type { Witnessed } from "../../src/transport/calls.ts";
 import type { Answer, NodeAddress, Query, Reply, Request } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { Harness } from "../api/harness.ts";
@@ -26,6 +27,8 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
   readonly down = new Set<string>();
   /** Groups whose nodes tell the Worker that they have no leader. */
   readonly leaderless = new Set<string>();
+  /** What the witness of each group has. A fleet begins with `main` set up. */
+  readonly witnessed = new Map<string, Witnessed>([["main", { groups: 1, lastId: 3 }]]);
   readonly asked: Request[] = [];
   readonly events: Event[] = [];
   readonly world: World = {
@@ -72,9 +75,11 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     return this.#reach(to).start();
   }
 
-  /** A fleet begins with `main` set up. */
-  async witness(): Promise<number> {
-    return 1;
+  async witness({ cluster }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
+    if (this.down.has(`${cluster}/0`)) throw new TransportError("down");
+    if (news !== null && news.lastId > (this.witnessed.get(cluster)?.lastId ?? 0))
+      this.witnessed.set(cluster, news);
+    return this.witnessed.get(cluster) ?? null;
   }
 
   /** Splits a group, and waits until the step `split` is in the log of its leader. */

@@ -67,6 +67,12 @@ describe.each([
     await expectFound([4, 5, 6]);
   });
 
+  test("a new Worker finds it although its witness has missed the changes", async () => {
+    wipe(group);
+    nodes.witnessed.set(group, { groups: 1, lastId: 3 });
+    await expectFound([4, 5, 6]);
+  });
+
   test("a new Worker calls no unused number while all members are silent", async () => {
     wipe(group);
     for (const node of [4, 5, 6]) nodes.down.add(`${group}/${node}`);
@@ -91,6 +97,45 @@ describe.each([
     }
     await expectFound([7, 8, 9]);
   });
+});
+
+describe.each([
+  ["0", "main", low],
+  ["8", "main~8", high],
+])("group %s has only one first node with storage, which has missed its removal", (id, group, name) => {
+  beforeEach(async () => {
+    nodes.split();
+    nodes.down.add(`${group}/3`);
+    for (const node of [3, 1, 2]) await replace(id, node);
+    await api.appendRecords(name, { data: "kept" });
+    for (const node of [1, 2]) nodes.fleet.wipe(`${group}/${node}`);
+    nodes.down.clear();
+  });
+
+  test("a new Worker finds the members through the witness", async () => {
+    expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
+  });
+
+  test("that node is no survivor", async () => {
+    nodes.fleet.ask(`${group}/3`, { kind: "read-index" });
+    nodes.fleet.pass(3_000);
+    const path = `/v1/clusters/main/members/3/recover?group=${id}`;
+    const answer = await nodes.isolate().sendJson("POST", path, { lost: [1, 2], accept_data_loss: true });
+    expect(answer).toMatchObject(problem(409, "recovery-not-member"));
+  });
+});
+
+test("a cluster that the catalogue has lost is not set up again, although its only first node is empty", async () => {
+  await api.send("PUT", "/v1/clusters/older");
+  nodes.fleet.pass(1_000);
+  nodes.down.add("main/3");
+  const create = () => nodes.isolate().sendJson("PUT", "/v1/clusters/newer", { regions: ["weur"] });
+  expect((await create()).status).toBe(201);
+  nodes.down.clear();
+  nodes.loseMajority();
+  await api.sendJson("POST", "/v1/clusters/main/members/3/recover", { lost: [1, 2], accept_data_loss: true });
+  nodes.fleet.wipe("newer/1");
+  expect(await create()).toMatchObject(problem(503, "node-lost"));
 });
 
 test("a Worker that knows an added member sees the loss of all members too", async () => {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
+import type { Members } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import { clusterOf } from "../../src/routing/cluster.ts";
 import { Roster } from "../../src/routing/targets.ts";
-import type { Members } from "../../src/transport/protocol.ts";
 
 const cluster = clusterOf("main", ["oc", "me", "afr"]);
 const told = (index: number, ...ids: number[]): Members => ({

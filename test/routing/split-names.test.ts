@@ -100,13 +100,28 @@ describe("a fork in a third group, whose alias only a new group has,", () => {
     expect([nodes.events, await dataOf(middle)]).toEqual([[], [high, "own"]]);
   });
 
-  test("is reported as missing if the cancellation waits for a member, and a second request finds it again", async () => {
+  test("keeps its name although a writer asks for it as soon as the slots are back", async () => {
+    const happen = async () => {
+      nodes.fleet.until(() => nodes.stepAt("main/1") === undefined);
+      await nodes.isolate().send("PUT", `/v1/logs/${middle}`);
+    };
+    nodes.events.push({ when: "after", matches: ({ kind }) => kind === "split", happen });
+    expect((await giveUp()).status).toBe(204);
+    expect([nodes.events, await dataOf(middle)]).toEqual([[], [high, "own"]]);
+  });
+
+  test("is found again although the cancellation waits long for a member", async () => {
     nodes.down.add("main/3");
     expect((await giveUp()).status).toBe(204);
-    expect(console.error).toHaveBeenLastCalledWith(expect.stringContaining("main may lack the aliases"));
     nodes.down.clear();
-    expect((await giveUp()).status).toBe(204);
     expect(await dataOf(middle)).toEqual([high, "own"]);
+  });
+
+  test("keeps the group from being given up while its alias can't be written", async () => {
+    const happen = () => nodes.leaderless.add("main");
+    nodes.events.push({ when: "before", matches: ({ kind }) => kind === "commands", happen });
+    expect(await giveUp()).toMatchObject(problem(503, "no-leader"));
+    expect(nodes.asked.filter(({ kind }) => kind === "split")).toEqual([]);
   });
 });
 
@@ -136,6 +151,13 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     expect(nodes.query("main/3", aliases)).toMatchObject({ result: { documents: [{ key: otherLow }] } });
   });
 
+  test("keeps its name although a writer asks for it between the recovery and the repair", async () => {
+    const happen = () => nodes.isolate().send("PUT", `/v1/logs/${otherLow}?timeout_ms=500`);
+    nodes.events.push({ when: "after", matches: ({ kind }) => kind === "recover", happen });
+    expect((await recover()).status).toBe(200);
+    expect([nodes.events, await dataOf(otherLow)]).toEqual([[], [high, "own"]]);
+  });
+
   test.each([
     ["makes", (name: string) => put(name)],
     ["restores", (name: string) => beginRestore(name)],
@@ -163,6 +185,7 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
   test("is deleted, and an isolate that remembers the alias goes on with a restore of that name", async () => {
     expect((await maker.send("DELETE", `/v1/logs/${otherLow}`)).status).toBe(204);
     expect((await recover()).status).toBe(200);
+    nodes.fleet.pass(5_000);
     expect((await beginRestore(otherLow)).status).toBe(204);
     useIsolate(maker);
     expect((await restore(otherLow, { kind: "skip", to: 5 }, { kind: "skip", to: 7 })).status).toBe(204);

@@ -182,6 +182,13 @@ describe("after a committed split is cancelled", () => {
     expect((await stale.read(high)).status).toBe(200);
   });
 
+  test("an isolate that only appends finds back too", async () => {
+    expect(await stale.appendRecords(high, { data: "x" })).toMatchObject({
+      json: { type: "/problems/outcome-unknown" },
+    });
+    expect((await stale.appendRecords(high, { data: "x" })).status).toBe(200);
+  });
+
   test("a node that still says `moved` is passed over", async () => {
     await api.read(low);
     const answer = nodes.query("main/2", { kind: "describe", name: high });

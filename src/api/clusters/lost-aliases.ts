@@ -1,4 +1,4 @@
-import { nullIfProblem, Problem } from "../../http/problem.ts";
+import { Problem } from "../../http/problem.ts";
 import { ALIASES_LOG, systemLogs } from "../../log/limits.ts";
 import { aliasCommand, clusterNameOf, groupNameAt, slotOf, slotOfLife } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
@@ -10,9 +10,6 @@ import type { Description, LogsQuery } from "../../transport/protocol.ts";
 
 /** The longest time for one call, ms. The other group may have lost its majority too, and the operator waits for an answer. */
 const callMs = 3_000;
-
-/** The pause between two looks at a split that is not cancelled yet, ms. */
-const pollMs = 100;
 
 /** The most logs in one call, and the most calls of one search. A Worker may make only 1,000 calls. */
 const [logsMax, pagesMax] = [200, 100];
@@ -45,32 +42,20 @@ export async function restoreAliases(recovered: Visit, elsewhere: readonly Descr
 }
 
 /**
- * Gives a new group up with `cancel`, and writes the aliases that are lost with it. Their forks may live in third groups, which have
- * lost nothing. `old` is the visit to the old group, and `from` the new group's first slot. The search comes first, while no writer
- * can take these names. Then it waits for the cancellation for at most half of the time that is left.
+ * Writes the aliases of a new group into the old one, before the new group is given up. Afterwards a writer could take such a name
+ * first. The forks may live in third groups, which have lost nothing. `old` is the visit to the old group, and `from` the new group's
+ * first slot. Throws as `Router.toLeader`, but never `moved`.
  */
-export async function takeAliasesBack(
-  old: Visit,
-  from: number,
-  cancel: () => Promise<unknown>,
-): Promise<void> {
-  const { api, cluster } = old;
-  const givenUp = groupNameAt(clusterNameOf(cluster.name), from);
+export async function takeAliasesBack(old: Visit, from: number): Promise<void> {
   // The answer names the groups to search. A split in doubt does not hold up a query about a system log.
   await ask(old, { kind: "describe", name: ALIASES_LOG }, newest);
-  const guests = await guestsElsewhere(old, givenUp);
-  await cancel();
-  if (guests.length === 0) return;
-  const early = within(old, leftMs(old) / 2);
-  while (leftMs(early) > 0) {
-    const answer = await askGroup(early, { kind: "ends", names: [] }, newest).catch(nullIfProblem);
-    const isKnown = api.roster.groups(cluster)?.some(({ name }) => name === givenUp);
-    if (answer !== null && !isKnown) return writeAliases(old, guests);
-    await api.world.sleep(pollMs);
+  const guests = await guestsElsewhere(old, groupNameAt(clusterNameOf(old.cluster.name), from));
+  try {
+    await send(old, guests);
+  } catch (error) {
+    // The group has no such open split, so it refuses the cancellation too.
+    if (!(error instanceof Problem) || error.kind !== "moved") throw error;
   }
-  console.error(
-    `${cluster.name} may lack the aliases of forks in other groups: the split is not cancelled yet`,
-  );
 }
 
 /** The guests of the visit's group, as far as it names them in time. */
@@ -98,8 +83,7 @@ async function writeAliases(at: Visit, guests: readonly Description[]): Promise<
   const newestFirst = guests.toSorted((a, b) => b.state.createdAt - a.state.createdAt);
   const write = async ([home, own]: [Cluster, readonly Description[]]): Promise<void> => {
     try {
-      for (let from = 0; from < own.length; from += logsMax)
-        await send({ ...at, cluster: home }, own.slice(from, from + logsMax));
+      await send({ ...at, cluster: home }, own);
     } catch (error) {
       // The group has named a split.
       if (own.some((guest) => homeOf(at, guest).name !== home.name)) return writeAliases(at, own);
@@ -111,12 +95,18 @@ async function writeAliases(at: Visit, guests: readonly Description[]): Promise<
 
 /** Proposes aliases. The leader refuses each name that has an alias or a log already, and writes nothing for it. */
 async function send(home: Visit, guests: readonly Description[]): Promise<void> {
-  const { api, call, cluster } = within(home, callMs);
   const aliases = guests.map((guest) => aliasCommand(guest.name, slotOfLife(guest)));
-  const commands = [createCommand(ALIASES_LOG), ...aliases];
-  const { answers } = await api.router.toLeader(call, cluster, { kind: "commands", commands });
-  const failed = answers.find((answer) => answer.kind === "failure");
-  if (failed !== undefined) throw failureProblem(failed.reason, cluster.name, failed.limit);
+  for (let from = 0; from < aliases.length; from += logsMax) {
+    const { api, call, cluster } = within(home, callMs);
+    const commands = [createCommand(ALIASES_LOG), ...aliases.slice(from, from + logsMax)];
+    const { answers } = await api.router.toLeader(call, cluster, {
+      kind: "commands",
+      commands,
+      isRepair: true,
+    });
+    const failed = answers.find((answer) => answer.kind === "failure");
+    if (failed !== undefined) throw failureProblem(failed.reason, cluster.name, failed.limit);
+  }
 }
 
 /** The group to which the name of a log belongs. */

@@ -10,6 +10,7 @@ import { type Cluster, inIdentity, NODES_MAX } from "../../routing/cluster.ts";
 import { assertWithin } from "../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { regions } from "../../routing/regions.ts";
+import { inTime } from "../../routing/survey.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
@@ -130,7 +131,7 @@ async function attempt(
     "Not all new nodes could be reached. No member was changed: send the same request again.";
   const group = api.roster.exact(cluster);
   const add = await reachingAll(leftMs(at), setUpEach({ ...at, cluster: group }, before, asked), incomplete);
-  await leaveSigns(call.nodes, group, before);
+  await leaveSigns(call.nodes, group, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
 }
@@ -146,7 +147,13 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
   if (size < 1 || size > NODES_MAX) throw clusterSize(size);
 }
 
-/** Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region. */
+/** How long a new node may take to answer after a forced recovery, ms. */
+const silenceMs = 2_000;
+
+/**
+ * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region. After a forced
+ * recovery a silent number is skipped too: it may belong to a lost member that the survivor never knew.
+ */
 async function setUpEach(
   { call: { nodes }, cluster: { name: cluster, regions, groups } }: Visit,
   { configuration, configurationIndex }: MembersRefused,
@@ -156,7 +163,12 @@ async function setUpEach(
   let id = configuration.nextId;
   for (const { region } of add) {
     const base = { cluster, ...inIdentity(groups), region, regions, configuration, configurationIndex };
-    while (!(await nodes.prepare({ cluster, id, region }, { ...base, id }))) id++;
+    const prepare = (): Promise<boolean> => {
+      const preparing = nodes.prepare({ cluster, id, region }, { ...base, id });
+      const mayBeLost = configuration.forced !== null && id < configuration.nextId + NODES_MAX;
+      return mayBeLost ? inTime(silenceMs, preparing, false) : preparing;
+    };
+    while (!(await prepare())) id++;
     await startPrepared(nodes, { cluster, id, region });
     added.push({ cluster, id, region });
     id++;

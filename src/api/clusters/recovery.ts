@@ -6,9 +6,10 @@ import { isMember, membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { limitReached, withLimit } from "../../routing/attempts.ts";
-import { isEmpty, leaveSigns, type Survey, survey } from "../../routing/bootstrap.ts";
+import { leaveSigns } from "../../routing/bootstrap.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
+import { askWitness, isEmpty, nodesSeenBy, type Survey, survey } from "../../routing/survey.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { Failure, NodeAddress, RecoverRefused } from "../../transport/protocol.ts";
 import type { Status } from "../../transport/status.ts";
@@ -53,7 +54,7 @@ export const recoveryOutput = z.object({ configuration: configurationOutput }).o
 export const recoverMember = route({
   summary: "Force the only survivor to continue, and lose data",
   description:
-    "Only after a majority was lost for good. Makes the member the only voter, with the entries that it holds. Entries that it lacks are lost, acknowledged or not. Members that were given up and come back stop for good as soon as they reach this one. What they acknowledge until then is lost. The request needs no majority. For a cluster other than `main`, `main` must serve, because it has the list of clusters.",
+    "Only after a majority was lost for good. Makes the member the only voter, with the entries that it holds. Entries that it lacks are lost, acknowledged or not. Members that were given up and come back stop for good as soon as they and the recovered group reach each other. What they acknowledge until then is lost. The request needs no majority. For a cluster other than `main`, `main` must serve, because it has the list of clusters.",
   allows: "admin",
   problems: [
     "group-not-found",
@@ -106,7 +107,12 @@ async function findNode(
   const { api, call, cluster } = at;
   const known = [...api.roster.present(cluster).members, ...cluster.members];
   // Only half of the time: lost nodes may not answer until the timeout.
-  const first = await survey(call.nodes, known, leftMs(at) / 2);
+  const timeoutMs = leftMs(at) / 2;
+  // The known nodes may all be former members that have missed their removal.
+  const later = askWitness(call.nodes, cluster, null, timeoutMs / 4).then((news) =>
+    nodesSeenBy(news, cluster),
+  );
+  const first = await survey(call.nodes, known, timeoutMs, undefined, later);
   const seen = isEmpty(first) ? await api.router.survey(call, cluster, leftMs(at) / 2) : first;
   for (const { identity, cuts } of seen.statuses) api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
   // Nodes that are silent because of a limit of the account are not lost.

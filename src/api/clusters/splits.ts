@@ -4,7 +4,7 @@ import * as z from "../../http/zod.ts";
 import { firstSlotOf, groupIdAt, groupsMax } from "../../log/slot.ts";
 import { isMember } from "../../raft/configuration.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
-import type { Survey } from "../../routing/bootstrap.ts";
+import type { Survey } from "../../routing/survey.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 import type { SplitRefusal, SplitRequest } from "../../transport/protocol.ts";
 import { takeAliasesBack } from "./lost-aliases.ts";
@@ -70,8 +70,8 @@ export const cancelSplit = route({
   async handle({ c, params, query, visit }) {
     const cancel = { at: firstSlotOf(`~${params.into}`), acceptsLoss: query.accept_data_loss === "true" };
     const at = await reachGroup(await visit(), params.group);
-    const sendCancel = () => send(at, { cancel });
-    await (cancel.acceptsLoss ? takeAliasesBack(at, cancel.at, sendCancel) : sendCancel());
+    if (cancel.acceptsLoss) await takeAliasesBack(at, cancel.at);
+    await send(at, { cancel });
     return c.body(null, 204);
   },
 });

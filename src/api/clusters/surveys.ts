@@ -1,8 +1,8 @@
 import { Problem } from "../../http/problem.ts";
 import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
 import { isMember } from "../../raft/configuration.ts";
-import { membersFound, type Survey } from "../../routing/bootstrap.ts";
 import { type Cluster, groupsOf, splitOff } from "../../routing/cluster.ts";
+import { membersFound, type Survey } from "../../routing/survey.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 
 /** A group, and what its nodes report. */

@@ -8,7 +8,7 @@ import * as z from "../../http/zod.ts";
 import { reachedByMajority } from "../../raft/progress.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { json, route } from "../../routing/api-route.ts";
-import type { Survey } from "../../routing/bootstrap.ts";
+import type { Survey } from "../../routing/survey.ts";
 import type { Api } from "../../routing/visit.ts";
 import { surveyGroups } from "../clusters/surveys.ts";
 

@@ -181,8 +181,8 @@ export const transfer = command({
 const explanation = `Only when most nodes are lost for good. If they may come back, wait for them: then nothing is lost.
 
 One node that is left goes on alone. All records that it does not have are lost, also acknowledged
-ones. The other nodes are given up. If they come back, they stop for good as soon as they reach this
-one, and what they acknowledge until then is lost. Add new nodes at once afterwards. See "When a
+ones. The other nodes are given up. If they come back, they stop for good as soon as they can be
+reached, and what they acknowledge until then is lost. Add new nodes at once afterwards. See "When a
 majority is lost" in docs/guides/incidents.md.`;
 
 export const recover = command({

@@ -35,7 +35,7 @@ export class Founding {
   readonly #onBirth: () => void;
   readonly #waits = new Set<Wait>();
   readonly #load: Load;
-  /** The members of the old group, in the order in which they are asked. */
+  /** The members of the old group, in the order in which they are asked. The first is the one that this node copies. */
   #sources: Origin["members"];
   /** How many pulls have brought nothing. After each, the next source is asked. */
   #misses = 0;
@@ -118,6 +118,7 @@ export class Founding {
       at: firstSlotsOf(this.#identity).from,
       after: this.upTo,
       bytesMax,
+      ...(source !== this.#sources[0] && { isSpare: true }),
     } as const;
     // The first pull must see the step `split` if that is committed: see `Splits.pulled`.
     const consistency = this.upTo === 0 ? "linearizable" : "local";

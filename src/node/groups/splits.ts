@@ -87,7 +87,7 @@ export class Splits {
     return slots;
   }
 
-  /** The slots whose volumes a backup gets as of `index`. Until the release they may come back, and the new group removes none. */
+  /** The slots as of `index`, with those of an open split. Until the release they may come back, and the new group removes no volume. */
   keptAt(index: Index): Slots {
     const open = this.openAt(index);
     return open === null ? this.slotsAt(index) : this.#before(open);
@@ -150,7 +150,7 @@ export class Splits {
    */
   refusal(request: Request, index: Index): "moved" | "not-leader" | "unreadable" | null {
     if (this.isDamaged) return "unreadable";
-    const slots = this.slotsAt(index);
+    const slots = request.kind === "commands" && request.isRepair ? this.keptAt(index) : this.slotsAt(index);
     if (isWhole(slots)) return null;
     const unsure = this.all.find(
       (split) => this.isInDoubt(split, index) && Math.min(split.steps.split, split.steps.cancelled) > index,
@@ -169,7 +169,7 @@ export class Splits {
   }
 
   /** The next committed rows for a node of a new group, up to the step `split` at most. Throws `StorageError`. */
-  pulled({ at, after, bytesMax }: PullQuery, upTo: Index): Pulled {
+  pulled({ at, after, bytesMax, isSpare }: PullQuery, upTo: Index): Pulled {
     const { recoveryTerm } = this.#raft.state.configuration;
     const split = this.openAt(upTo);
     const nothing = {
@@ -186,7 +186,8 @@ export class Splits {
     // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
     if (after === 0 && split.steps.split <= upTo) return { ...nothing, isOver: true };
     const end = toIndex(Math.min(upTo, split.steps.split));
-    if (after >= end) return { ...nothing, isOver: false };
+    const mayGive = !isSpare || this.#raft.state.role.name === "leader" || split.steps.split <= upTo;
+    if (after >= end || !mayGive) return { ...nothing, isOver: false };
     const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, pulledRowsMax);
     const reached = rows.at(-1)?.index ?? end;
     const entries = rows.filter(this.#isNeededIn({ from: at, until: this.#before(split).until }, upTo));

@@ -134,13 +134,14 @@ export class Splitter {
     let at = middleOf(slots);
     while (splits.all.some((split) => split.at === at)) at += 1;
     if (at >= slots.until) return "too-many-groups";
-    const regions = configuration.voters.map((id) => configuration.regions[id] ?? "");
+    const { voters, recoveryTerm } = configuration;
+    const regions = voters.map((id) => configuration.regions[id] ?? "");
     const { cluster: group, regions: firstRegions } = this.#parts.identity;
     const first = firstRegions.map((region, place) => ({ id: place + 1, region }));
     const nodes = [...first, ...votersIn(configuration).filter(({ id }) => id > first.length)];
     const isTaken =
       this.#carryOut(createCommand(GROUPS_LOG)) &&
-      this.#write(at, "planned", encodePlan(regions, configuration.recoveryTerm, { group, nodes }));
+      this.#write(at, "planned", encodePlan({ regions, recoveryTerm, voters, origin: { group, nodes } }));
     return isTaken ? at : "not-leader";
   }
 
@@ -204,9 +205,17 @@ export class Splitter {
   #advance(split: Split, leader: Leader): boolean {
     const step = this.#nextStep(split, leader);
     if (step !== "split") return step !== null && this.#write(split.at, step);
-    const { configuration, id } = this.#parts.raft.state;
-    const first = Math.max(0, split.regions.indexOf(configuration.regions[id] ?? "")) + 1;
+    const first = Math.max(0, this.#sourcesOf(split).indexOf(this.#parts.raft.state.id)) + 1;
     return this.#write(split.at, step, encodeStep(first));
+  }
+
+  /**
+   * The member that each new node copies, in the order of the new nodes. No checksum shows that a member has lost a row. So no
+   * follower is copied twice, and the leader's copy leads first: the new group is no worse than the old one.
+   */
+  #sourcesOf({ voters }: Split): readonly NodeId[] {
+    const { configuration, id: leader } = this.#parts.raft.state;
+    return voters.map((id) => (configuration.voters.includes(id) ? id : leader));
   }
 
   #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
@@ -297,15 +306,16 @@ export class Splitter {
     );
   }
 
-  #callFor({ at, regions, recoveryTerm: planTerm, steps }: Split, id: NodeId): FoundRequest {
+  #callFor(split: Split, id: NodeId): FoundRequest {
+    const { at, regions, recoveryTerm: planTerm, steps } = split;
     const { cluster: group, groups } = this.#parts.identity;
-    const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
+    const { configuration, commitIndex } = this.#parts.raft.state;
     const own = bootstrapIdentity(groupNameAt(clusterNameOf(group), at), id, regions);
     const isSplit = steps.split !== NEVER;
-    // The nearest member is asked first. The leader has enough to do, so it gives only the last rows, which it has first.
-    const rank = (member: NodeId): number =>
-      member === leader && !isSplit ? 2 : Number(configuration.regions[member] !== own.region);
-    const members = votersIn(configuration).toSorted((a, b) => rank(a.id) - rank(b.id));
+    const source = this.#sourcesOf(split)[id - 1];
+    const members = votersIn(configuration).toSorted(
+      (a, b) => Number(b.id === source) - Number(a.id === source),
+    );
     const origin = { group, index: steps.planned, recoveryTerm: planTerm, members };
     const identity = { ...own, ...(groups !== undefined && { groups }), origin };
     const { recoveryTerm } = configuration;

@@ -7,7 +7,14 @@ import type { Storage } from "../../storage/contract.ts";
 import { Ballast, type Database, isFullError } from "../../storage/database.ts";
 import { SqliteStorage } from "../../storage/sqlite.ts";
 import { accountLimitIn } from "../../transport/account-limit.ts";
-import { bodyInHeaders, type Deletion, inHeaders, pathOf, paths } from "../../transport/calls.ts";
+import {
+  bodyInHeaders,
+  type Deletion,
+  inHeaders,
+  pathOf,
+  paths,
+  type Witnessed,
+} from "../../transport/calls.ts";
 import { decodeMessages, encodeMessages } from "../../transport/message-codec.ts";
 import type { Answer, Offspring } from "../../transport/protocol.ts";
 import { decodeCall, encodeReply } from "../../transport/request-codec.ts";
@@ -82,7 +89,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       storage: ctx.storage,
       bucket: env.ARCHIVE ?? null,
       archivePrefix: (cluster) => archivePrefix(nodes, cluster),
-      askCatalogue: (cluster) => this.askCatalogue(cluster, this.#node.offspring),
+      askCatalogue: (cluster) => this.askCatalogue(cluster, this.#offspring),
     });
     const options = optionsFrom(env);
     const host = new ObjectHost({
@@ -193,7 +200,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       case paths.start:
         return Response.json(this.#run(() => this.#node.start()));
       case paths.witness:
-        return Response.json(this.#witness((await request.json<{ groups: number | null }>()).groups));
+        return Response.json(this.#witness((await request.json<{ news: Witnessed | null }>()).news));
       case paths.jurisdiction:
         return Response.json(this.#jurisdiction((await request.json<{ mark: string | null }>()).mark));
       case paths.socket:
@@ -282,10 +289,19 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   /** See `askWitness`. */
-  #witness(groups: number | null): number | null {
+  #witness(news: Witnessed | null): Witnessed | null {
     const { kv } = this.ctx.storage;
-    if (groups !== null) kv.put(WITNESSED, groups);
-    return kv.get<number>(WITNESSED) ?? null;
+    const known = kv.get<Witnessed>(WITNESSED) ?? null;
+    if (news === null || news.lastId <= (known?.lastId ?? 0)) return known;
+    kv.put(WITNESSED, news);
+    return news;
+  }
+
+  /** Who else must hear of the cluster's deletion. A witness names all nodes, because the first ones may be empty. */
+  get #offspring(): Offspring | null {
+    const length = this.#witness(null)?.lastId;
+    if (length === undefined) return this.#node.offspring;
+    return { added: Array.from({ length }, (_, at) => at + 1), splits: [] };
   }
 
   /** See `jurisdictionAt`. The first mark stays. */
@@ -300,7 +316,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   /** Learns of a deletion. If the object restarts, the caller asks again. So a deleted node answers when it can plan no more splits. */
   async #learn(deletion: Deletion): Promise<Response> {
     await this.#restartAfter(this.#deletable.learn(deletion));
-    return Response.json(this.#node.offspring);
+    return Response.json(this.#offspring);
   }
 
   /** Restarts the object if its cluster was deleted or undeleted, so that none of its work continues. */

@@ -5,6 +5,7 @@ import type { Index, NodeId, Term } from "../../raft/types.ts";
 import type { Pace } from "../../transport/pace.ts";
 import type {
   Answer,
+  DismissRequest,
   Failure,
   FailureReason,
   FoundRequest,
@@ -100,10 +101,10 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
 }
 
 /** Requests that only the leader can serve. */
-export type LeaderRequest = Exclude<Request, QueryRequest | RecoverRequest | FoundRequest>;
+export type LeaderRequest = Exclude<MemberRequest, QueryRequest | RecoverRequest>;
 
 /** Requests for a node that takes part in its group. */
-export type MemberRequest = Exclude<Request, FoundRequest>;
+export type MemberRequest = Exclude<Request, FoundRequest | DismissRequest>;
 
 /** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */
 const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {

@@ -135,7 +135,7 @@ describe("a deletion", () => {
     const headers = { "Content-Type": "application/json" };
     expect((await api.send("POST", "/v1/clusters/eu/members", { body, headers })).status).toBeLessThan(300);
     expect(await remove()).toMatchObject({ status: 200 });
-    expect([...api.nodes.deletions.keys()].toSorted()).toEqual(["eu/1", "eu/2", "eu/3", "eu/4"]);
+    expect([...api.nodes.deletions.keys()].toSorted()).toEqual(["eu/0", "eu/1", "eu/2", "eu/3", "eu/4"]);
   });
 
   test("by two at once happens once", async () => {

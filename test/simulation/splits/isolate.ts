@@ -124,7 +124,8 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
   };
   return {
     ...{ prepare: never, start: never, tellDeletion: never, socket: never, abort: never },
-    witness: async () => world.plan.groups,
+    // This witness has missed all changes of members, so the Worker must find them without its help.
+    witness: async () => ({ groups: world.plan.groups, lastId: 1 }),
     status: async ({ cluster, id }) =>
       network.machines.find((one) => one.group === cluster && one.id === id)?.status ?? null,
     async ask(address, request, { knownIndex: index, knownRecoveryTerm: recoveryTerm, ...terms }) {

@@ -1,0 +1,188 @@
+import { within } from "../http/body.ts";
+import { MAIN } from "../http/scope.ts";
+import { clusterNameOf } from "../log/slot.ts";
+import { type Configuration, compareMarks, isMember, markOf, membersOf } from "../raft/configuration.ts";
+import { type Index, type NodeId, toIndex } from "../raft/types.ts";
+import type { AccountLimit } from "../transport/account-limit.ts";
+import type { Witnessed } from "../transport/calls.ts";
+import type { NodeAddress } from "../transport/protocol.ts";
+import type { Status } from "../transport/status.ts";
+import { TransportError } from "../transport/transport-error.ts";
+import { type Cluster, NODES_MAX, witnessOf } from "./cluster.ts";
+import type { Nodes } from "./world.ts";
+
+/** A node's status, or why there is none. `absent`: the node belongs to no cluster. */
+type Found = Status | "absent" | "unreachable";
+
+/** The status of the nodes of a cluster, as far as they can be reached. */
+export interface Survey {
+  readonly found: ReadonlyMap<NodeId, Found>;
+  /** Why nodes are `unreachable`. */
+  readonly errors: ReadonlyMap<NodeId, TransportError>;
+  /** The limit of the account that keeps a node from answering, if one does. */
+  readonly limit: AccountLimit | undefined;
+  readonly statuses: readonly Status[];
+  /** The leader in the newest term, if a node reports that. */
+  readonly leader: Status | null;
+  /** The configuration in force at the leader; without a leader, the newest reported one. Null: no node reports any. */
+  readonly configuration: Configuration | null;
+  readonly configurationIndex: Index;
+  /** Why all members are empty, if `Router.survey` has found that out: they were never set up, or have lost their storage. */
+  readonly emptiness?: "new" | "lost";
+}
+
+/**
+ * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. `others`
+ * are asked as soon as they are known.
+ */
+export async function survey(
+  nodes: Nodes,
+  members: readonly NodeAddress[],
+  timeoutMs: number,
+  heard?: (status: Status) => void,
+  others?: Promise<readonly NodeAddress[]>,
+): Promise<Survey> {
+  const found = new Map<NodeId, Found>();
+  const errors = new Map<NodeId, TransportError>();
+  const ask = async (member: NodeAddress): Promise<void> => {
+    if (found.has(member.id)) return;
+    found.set(member.id, "unreachable");
+    const answer = await statusOf(nodes, member, timeoutMs, (error) => errors.set(member.id, error));
+    found.set(member.id, answer);
+    if (typeof answer === "string") return;
+    heard?.(answer);
+    await Promise.all(addressesOf(member.cluster, answer.configuration).map(ask));
+  };
+  await Promise.all([...members.map(ask), others?.then((more) => Promise.all(more.map(ask)))]);
+  const statuses = [...found.values()].filter((answer) => typeof answer !== "string");
+  const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
+  const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
+  const leader = statuses.find(({ role, currentTerm }) => role === "leader" && currentTerm === term) ?? null;
+  const valid = statuses.filter((one) => !statuses.some((other) => overtakes(other, one)));
+  const newest = leader ?? valid.toSorted((a, b) => compareMarks(markOf(b), markOf(a)))[0];
+  const { configuration = null, configurationIndex = toIndex(0) } = newest ?? {};
+  return { found, errors, limit, statuses, leader, configuration, configurationIndex };
+}
+
+/**
+ * Whether a node shows that the configuration of `stale` does not count, whatever its index. That configuration is not known to be
+ * committed, and this node has entries of a later leader, or a committed configuration that has removed `stale`.
+ */
+function overtakes(node: Status, stale: Status): boolean {
+  const isCommitted = ({ configurationIndex, commitIndex, identity }: Status): boolean =>
+    configurationIndex <= Math.max(commitIndex, identity.configurationIndex);
+  if (isCommitted(stale)) return false;
+  const { configuration } = node;
+  const { id } = stale.identity;
+  const isOut =
+    id < configuration.nextId &&
+    !isMember(configuration, id) &&
+    configuration.recoveryTerm >= stale.configuration.recoveryTerm;
+  return node.lastTerm > stale.lastTerm || (isOut && isCommitted(node));
+}
+
+/** Whether all members answered that they belong to no cluster. */
+export function isEmpty({ found, configuration }: Survey): boolean {
+  const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
+  return ids.every((id) => found.get(id) === "absent");
+}
+
+/** The members, learners included. If no node reports any, the members of the bootstrap. */
+export function membersFound({ configuration }: Survey, { name, members }: Cluster): readonly NodeAddress[] {
+  return configuration === null ? members : addressesOf(name, configuration);
+}
+
+/** The addresses of the members of a configuration. */
+function addressesOf(cluster: string, configuration: Configuration): readonly NodeAddress[] {
+  return membersOf(configuration)
+    .toSorted((a, b) => a - b)
+    .map((id) => ({ cluster, id, region: configuration.regions[id] ?? "" }));
+}
+
+/** A node's status, if it answers within `timeoutMs`. */
+export async function statusOf(
+  nodes: Nodes,
+  member: NodeAddress,
+  timeoutMs: number,
+  failed?: (error: TransportError) => void,
+): Promise<Found> {
+  const late = (): TransportError =>
+    new TransportError(`node ${member.cluster}/${member.id} did not answer in time`);
+  try {
+    return (await within(timeoutMs, nodes.status(member), late)) ?? "absent";
+  } catch (error) {
+    if (!(error instanceof TransportError)) throw error;
+    failed?.(error);
+    return "unreachable";
+  }
+}
+
+/** What a group's witness remembers after it has stored `news`, if it answers within `timeoutMs`. */
+export function askWitness(
+  nodes: Nodes,
+  group: Cluster,
+  news: Witnessed | null,
+  timeoutMs: number,
+): Promise<Witnessed | null | "unreachable"> {
+  return inTime(timeoutMs, nodes.witness(witnessOf(group), news), "unreachable");
+}
+
+/** The result of `work`, or `otherwise` if a node can't be reached or the time is over. */
+export async function inTime<T, O>(timeoutMs: number, work: Promise<T>, otherwise: O): Promise<T | O> {
+  try {
+    return await within(timeoutMs, work, () => new TransportError("the nodes took too long"));
+  } catch (error) {
+    if (!(error instanceof TransportError)) throw error;
+    return otherwise;
+  }
+}
+
+/** All nodes that a group ever had, as far as its witness knows. They are placed already, so they need no region. */
+export function nodesSeenBy(
+  witnessed: Witnessed | null | "unreachable",
+  { name }: Cluster,
+): readonly NodeAddress[] {
+  const length = witnessed === "unreachable" ? 0 : (witnessed?.lastId ?? 0);
+  return Array.from({ length }, (_, at) => ({ cluster: name, id: at + 1, region: "" }));
+}
+
+/** How long a search waits for one node, ms. It is not the caller's time limit: a search must not pass a node that is only slow. */
+const searchStepMs = 3_000;
+
+/** A search ends at this many silent nodes. They may be all the members, and the numbers after them unused. */
+const silentMax = 3;
+
+/**
+ * Searches a group whose `known` members have no leader, and are empty in part. They may be former members that lead nowhere. So it
+ * asks the first nodes, and all that the witness names. If they are empty, the witness may have missed a change, and the next numbers
+ * follow. That goes one by one, because a call would place a later member in the wrong region. Also returns how many groups the cluster
+ * had at its bootstrap; null: nobody knows, so the group may be new.
+ */
+export async function search(
+  nodes: Nodes,
+  group: Cluster,
+  known: readonly NodeAddress[],
+): Promise<{ readonly seen: Survey; readonly groups: number | null }> {
+  // The witness comes first, because another caller may be setting the nodes up.
+  const witnessed = await askWitness(nodes, group, null, searchStepMs);
+  const asked = [...known, ...group.members, ...nodesSeenBy(witnessed, group)];
+  let seen = await survey(nodes, asked, searchStepMs);
+  // Only the first groups of `main` get requests before they are set up.
+  const mayBeNew = clusterNameOf(group.name) === MAIN && !group.isSplitOff;
+  if (mayBeNew && witnessed === null && isEmpty(seen))
+    return { seen: { ...seen, emptiness: "new" }, groups: null };
+  const isKnown = witnessed !== null && witnessed !== "unreachable";
+  if (mayBeNew && !isKnown) return { seen, groups: null };
+  let silent = 0;
+  const last = Math.max(...seen.found.keys());
+  for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX && silent < silentMax; id += 1) {
+    const next = { cluster: group.name, id, region: "" };
+    const status = await statusOf(nodes, next, searchStepMs);
+    if (status === "unreachable") silent += 1;
+    if (typeof status === "string") continue;
+    asked.push(next);
+    seen = await survey(nodes, asked, searchStepMs);
+  }
+  const { groups } = isKnown ? witnessed : group;
+  return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, groups };
+}

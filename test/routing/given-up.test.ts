@@ -1,0 +1,121 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import { toIndex } from "../../src/raft/types.ts";
+import { api, beginScene, dataOf, low, nodes, useIsolate } from "./split-scene.ts";
+
+const members = "/v1/clusters/main/members";
+
+async function change(add: number, remove: readonly number[] = []): Promise<void> {
+  const body = { add: Array.from({ length: add }, () => ({ region: "eeur" })), remove };
+  expect((await api.sendJson("POST", members, body)).status).toBe(202);
+  nodes.fleet.pass(3_000);
+}
+
+/** The nodes `lost` go away, and the node `id` goes on alone. */
+async function recoverAt(id: number, lost: readonly number[]): Promise<void> {
+  for (const other of lost) nodes.down.add(`main/${other}`);
+  nodes.down.delete(`main/${id}`);
+  nodes.fleet.ask(`main/${id}`, { kind: "read-index" });
+  nodes.fleet.pass(3_000);
+  const answer = await api.sendJson("POST", `${members}/${id}/recover`, { lost, accept_data_loss: true });
+  expect(answer.status).toBe(200);
+}
+
+const hasStopped = (id: number): boolean => nodes.fleet.node(`main/${id}`).status()?.isRemoved === true;
+
+/** The network heals while no request wakes the recovered group. Then old and new isolates must use the same group. */
+async function expectOneGroup(givenUp: readonly number[]): Promise<void> {
+  nodes.down.clear();
+  nodes.fleet.until(() => givenUp.every(hasStopped));
+  for (const id of givenUp) nodes.fleet.restart(`main/${id}`);
+  await nodes.isolate().appendRecords(low, { data: "new" });
+  await api.appendRecords(low, { data: "old" });
+  expect(await dataOf(low)).toEqual([low, "new", "old"]);
+}
+
+beforeEach(beginScene);
+
+describe("nodes that were given up, and never call the recovered group, stop and name its members", () => {
+  test("if the survivor has lost its storage since", async () => {
+    await change(1, [1]);
+    await recoverAt(4, [2, 3]);
+    await change(2);
+    await api.read(low);
+    nodes.fleet.wipe("main/4");
+    nodes.fleet.ask("main/5", { kind: "read-index" });
+    nodes.fleet.pass(3_000);
+    await change(1, [4]);
+    await expectOneGroup([1, 2, 3]);
+  });
+
+  test("if they have removed the survivor among themselves", async () => {
+    const { passes } = nodes.fleet;
+    nodes.fleet.passes = (_, to) => to !== "main/4";
+    await change(1, [3]);
+    nodes.fleet.passes = passes;
+    await recoverAt(3, [1, 2, 4]);
+    await change(2);
+    const isOld = (node: string): boolean => /[124]$/.test(node);
+    nodes.fleet.passes = (from, to) => isOld(from) === isOld(to);
+    nodes.fleet.until(() => nodes.fleet.node("main/1").configuration?.regions[3] === undefined);
+    nodes.fleet.passes = passes;
+    await expectOneGroup([1, 2, 4]);
+  });
+
+  test("if an earlier recovery made one of them a group with members that the last survivor never knew", async () => {
+    await recoverAt(3, [1, 2]);
+    await change(2);
+    nodes.down.add("main/4").add("main/5");
+    useIsolate();
+    await recoverAt(2, [1, 3]);
+    await expectOneGroup([1, 3, 4, 5]);
+  });
+});
+
+test("a survivor gets new members although the next number belongs to a silent node that it never knew", async () => {
+  nodes.down.add("main/3");
+  await change(1, [2]);
+  nodes.down.add("main/4");
+  useIsolate();
+  await recoverAt(3, [1, 2]);
+  await change(2);
+  expect(nodes.fleet.node("main/3").configuration?.voters).toEqual([3, 5, 6]);
+});
+
+test("a recovered group calls silent nodes once a minute at most, and costs nothing once all have answered", async () => {
+  await recoverAt(3, [1, 2]);
+  const host = nodes.fleet.host("main/3");
+  const alarms = (): number => host.node.status()?.counters.alarms ?? 0;
+  // In pieces, because the fleet takes one minute for a test that hangs.
+  const passMinutes = (minutes: number): void => {
+    for (let left = minutes; left > 0; left -= 1) nodes.fleet.pass(60_000);
+  };
+  for (const id of [1, 2]) nodes.fleet.host(`main/${id}`).alarmAt = null;
+  passMinutes(17);
+  const before = alarms();
+  passMinutes(2);
+  expect(alarms() - before).toBe(2);
+  nodes.down.clear();
+  nodes.fleet.wipe("main/1");
+  passMinutes(3);
+  expect([hasStopped(2), host.alarmAt]).toEqual([true, null]);
+  await api.appendRecords(low, { data: "wakes" });
+  passMinutes(1);
+  nodes.fleet.restart("main/3");
+  host.node.keepAlarm();
+  expect(host.alarmAt).toBeNull();
+});
+
+test("a late dismissal does not stop a node that was recovered since, or one of its members", async () => {
+  await recoverAt(3, [1, 2]);
+  await change(2);
+  const recoveryTerm = nodes.fleet.node("main/3").configuration?.recoveryTerm ?? 0;
+  for (const age of [0, 1])
+    for (const id of [3, 4]) {
+      const successors = { members: [], configurationIndex: toIndex(99), recoveryTerm: recoveryTerm - age };
+      expect(nodes.fleet.ask(`main/${id}`, { kind: "dismiss", successors })).toEqual({
+        kind: "dismissed",
+        nextId: 6,
+      });
+    }
+  expect([[3, 4].some(hasStopped), await dataOf(low)]).toEqual([false, [low]]);
+});
