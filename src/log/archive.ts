@@ -63,8 +63,8 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
  * - An object's name has the term of its volume's entry. No entry of an older term can commit after the entry at `index`.
  * - No new volume begins before `nextToArchive`, which never goes back.
  *
- * An orphan up to `configurationTerm`, the term of the last change of members, stays until its records are trimmed. A removed node may
- * hold its entry, and a forced recovery there commits that entry.
+ * Once the configuration has changed, an orphan stays until its records are trimmed. A removed node may hold its entry, and a forced
+ * recovery there commits that entry.
  *
  * An object of a newer term is left alone: its entry may still come. Or a forced recovery gave this cluster up, and the
  * object belongs to the survivor, whose terms are all newer. All groups of a cluster share their archive, so an object outside of
@@ -73,7 +73,7 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
 export function isObsolete(
   name: string,
   view: LogView,
-  { index, term, configurationTerm }: Moment,
+  { index, term, isReconfigured }: Moment,
   known?: Map<LogId, number>,
   slots = allSlots,
 ): boolean {
@@ -81,18 +81,18 @@ export function isObsolete(
   if (named === null || named.log > index || named.term > term || !hasSlot(slots, named.slot)) return false;
   const { log, from, until } = named;
   if (until <= firstNeeded(log, view, known)) return true;
-  if (named.term <= configurationTerm) return false;
+  if (isReconfigured) return false;
   const [volume] = view.volumes(log, from, 1);
   if (volume !== undefined && nameOf(log, volume) === name) return false;
   const life = presentLife(log, view);
   return named.term < term || life === null || from < nextToArchive(life, view);
 }
 
-/** A committed entry that all members hold, and the term of the newest configuration: 0 if the members have never changed. */
+/** A committed entry that all members hold, and whether the group's configuration has ever changed. */
 interface Moment {
   readonly index: Index;
   readonly term: Term;
-  readonly configurationTerm: Term;
+  readonly isReconfigured: boolean;
 }
 
 /** The fields in the name of a volume's object. */

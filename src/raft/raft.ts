@@ -141,7 +141,8 @@ export class Raft {
   dismiss(recoveryTerm: Term, now: number): void {
     const state = this.#state;
     this.#expectTaken();
-    if (recoveryTerm > state.configuration.recoveryTerm) onRemoved(state, { recoveryTerm }, now);
+    if (recoveryTerm > state.configuration.recoveryTerm && !state.isRemoved)
+      onRemoved(state, { recoveryTerm }, now);
   }
 
   /** Does what is due: starts an election, steps down if no majority was heard, ends a late transfer, probes absent peers. */

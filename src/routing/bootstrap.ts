@@ -8,7 +8,7 @@ import type { Status } from "../transport/status.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
 import { type Cluster, groupsOf, inIdentity, witnessOf } from "./cluster.ts";
-import { askWitness, membersFound, type Survey, statusOf, survey } from "./survey.ts";
+import { membersFound, type Survey, statusOf, survey, tryWitness } from "./survey.ts";
 import type { Nodes } from "./world.ts";
 
 /**
@@ -152,7 +152,7 @@ export async function leaveSigns(
   // A change must not wait for a lost region. The next change of members tries all of this again.
   await Promise.allSettled([
     ...former.map(sign),
-    askWitness(nodes, group, { groups, lastId }, signTimeoutMs),
+    tryWitness(nodes, group, { groups, lastId }, signTimeoutMs),
   ]);
 }
 

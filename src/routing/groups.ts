@@ -152,7 +152,7 @@ export class Groups {
         // The witness of a lost first group has told how many groups there are.
         if (isGroupLost(error)) continue;
         if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
-        // The new group has all that the old one has done, so it can tell a duplicate.
+        // The group that has the log now has all that is left of it, so it can tell a duplicate.
         call = { ...call, mayHaveHappened: true };
       }
     }

@@ -29,7 +29,7 @@ import { bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
-import { inTime, type Survey, search, survey } from "./survey.ts";
+import { orElse, type Survey, search, survey } from "./survey.ts";
 import { LeaderHints, type Roster, SilentNodes, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
@@ -189,29 +189,27 @@ export class Router {
     heard?: (status: Status) => void,
   ): Promise<Survey> {
     const until = this.#world.now() + timeoutMs;
-    const seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, heard);
-    this.#learnFrom(cluster, seen);
+    // Each answer counts at once, because a search may not end in time.
+    const learn = (status: Status): void => {
+      heard?.(status);
+      this.#learnFrom(cluster, status);
+    };
+    const seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, learn);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
     // The nodes of a group that is only planned must be empty.
     if (cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name))
       return seen;
-    const searching = search(call.nodes, cluster, this.#roster.present(cluster).members);
-    const found = await inTime(until - this.#world.now(), searching, null);
-    if (found === null) return seen;
-    if (found.groups !== null) this.#roster.learnGroups(cluster, found.groups);
-    for (const status of found.seen.statuses) heard?.(status);
-    this.#learnFrom(cluster, found.seen);
-    return found.seen;
+    const searching = search(call.nodes, cluster, this.#roster.present(cluster).members, learn);
+    const found = await orElse(until - this.#world.now(), searching, null);
+    if (found?.groups) this.#roster.learnGroups(cluster, found.groups);
+    return found?.seen ?? seen;
   }
 
-  /** Learns the newest members that a survey has named. */
-  #learnFrom(cluster: Cluster, { statuses }: Survey): void {
-    for (const { configuration, configurationIndex: index, commitIndex } of statuses) {
-      // The index of an uncommitted configuration proves nothing: see `lowestMark`.
-      const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
-      const { recoveryTerm } = configuration;
-      this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex, recoveryTerm });
-    }
+  #learnFrom(cluster: Cluster, { configuration, configurationIndex: index, commitIndex }: Status): void {
+    // The index of an uncommitted configuration proves nothing: see `lowestMark`.
+    const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
+    const { recoveryTerm } = configuration;
+    this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex, recoveryTerm });
   }
 
   /**

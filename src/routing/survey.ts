@@ -118,17 +118,17 @@ export async function statusOf(
 }
 
 /** What a group's witness remembers after it has stored `news`, if it answers within `timeoutMs`. */
-export function askWitness(
+export function tryWitness(
   nodes: Nodes,
   group: Cluster,
   news: Witnessed | null,
   timeoutMs: number,
 ): Promise<Witnessed | null | "unreachable"> {
-  return inTime(timeoutMs, nodes.witness(witnessOf(group), news), "unreachable");
+  return orElse(timeoutMs, nodes.witness(witnessOf(group), news), "unreachable");
 }
 
 /** The result of `work`, or `otherwise` if a node can't be reached or the time is over. */
-export async function inTime<T, O>(timeoutMs: number, work: Promise<T>, otherwise: O): Promise<T | O> {
+export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwise: O): Promise<T | O> {
   try {
     return await within(timeoutMs, work, () => new TransportError("the nodes took too long"));
   } catch (error) {
@@ -156,17 +156,20 @@ const silentMax = 3;
  * Searches a group whose `known` members have no leader, and are empty in part. They may be former members that lead nowhere. So it
  * asks the first nodes, and all that the witness names. If they are empty, the witness may have missed a change, and the next numbers
  * follow. That goes one by one, because a call would place a later member in the wrong region. Also returns how many groups the cluster
- * had at its bootstrap; null: nobody knows, so the group may be new.
+ * had at its bootstrap; null: nobody knows, so the group may be new. `heard` is as in `survey`.
  */
 export async function search(
   nodes: Nodes,
   group: Cluster,
   known: readonly NodeAddress[],
+  heard: (status: Status) => void,
 ): Promise<{ readonly seen: Survey; readonly groups: number | null }> {
-  // The witness comes first, because another caller may be setting the nodes up.
-  const witnessed = await askWitness(nodes, group, null, searchStepMs);
-  const asked = [...known, ...group.members, ...nodesSeenBy(witnessed, group)];
-  let seen = await survey(nodes, asked, searchStepMs);
+  const asking = tryWitness(nodes, group, null, searchStepMs);
+  const later = asking.then((witnessed) => nodesSeenBy(witnessed, group));
+  let seen = await survey(nodes, [...known, ...group.members], searchStepMs, heard, later);
+  const [witnessed, asked] = [await asking, [...known, ...group.members, ...(await later)]];
+  // Only answers after that of the witness show a loss, because another caller may be setting the nodes up.
+  if (witnessed !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);
   // Only the first groups of `main` get requests before they are set up.
   const mayBeNew = clusterNameOf(group.name) === MAIN && !group.isSplitOff;
   if (mayBeNew && witnessed === null && isEmpty(seen))
@@ -181,7 +184,7 @@ export async function search(
     if (status === "unreachable") silent += 1;
     if (typeof status === "string") continue;
     asked.push(next);
-    seen = await survey(nodes, asked, searchStepMs);
+    seen = await survey(nodes, asked, searchStepMs, heard);
   }
   const { groups } = isKnown ? witnessed : group;
   return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, groups };

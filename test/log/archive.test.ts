@@ -99,11 +99,11 @@ describe("the object of a volume", () => {
   });
 
   /** As the committed entries say, the last of them of `term`. */
-  const judged = (storage: Storage, volume: Volume, term: number, of = log, configurationTerm = 0) =>
+  const judged = (storage: Storage, volume: Volume, term: number, of = log, isReconfigured = false) =>
     isObsolete(nameOf(of, volume), storage.view(everything), {
       index: lastIndex(storage),
       term,
-      configurationTerm,
+      isReconfigured,
     });
 
   it("is needed as long as readers of its log or of a fork can ask for a record", () => {
@@ -130,15 +130,12 @@ describe("the object of a volume", () => {
     expect(judged(storage, volumeOf(4, 6), 1)).toBe(false);
   });
 
-  it("stays until its records are trimmed if the members have changed since its term: a removed node may hold its entry", () => {
+  it("stays until its records are trimmed if the members have changed: a removed node may hold its entry", () => {
     const storage = filled();
-    expect([1, 2, 3].map((changed) => judged(storage, volumeOf(0, 6, 2), 3, log, changed))).toEqual([
-      true,
-      false,
-      false,
-    ]);
+    expect(judged(storage, volumeOf(0, 6, 2), 3)).toBe(true);
+    expect(judged(storage, volumeOf(0, 6, 2), 3, log, true)).toBe(false);
     run(storage, [{ kind: "trim", name: "a", before: 6 }]);
-    expect(judged(storage, volumeOf(0, 6, 2), 3, log, 3)).toBe(true);
+    expect(judged(storage, volumeOf(0, 6, 2), 3, log, true)).toBe(true);
   });
 
   it("is left alone if its term is newer, whatever was trimmed: a survivor that gave this cluster up may have it", () => {

@@ -3,7 +3,9 @@ import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, FailureReason, Request } from "../../src/transport/protocol.ts";
 import { between } from "../raft/harness/messages.ts";
+import { answersOf } from "./fake-host.ts";
 import { append, create, Leader, page } from "./leader.ts";
+import { doing, filled, isBorn, options, split } from "./splitting.ts";
 
 const nothing = { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 };
 const load = (leader: Leader) => leader.node.status()?.load;
@@ -174,4 +176,14 @@ describe("a node refuses, with a reason of its own,", () => {
     leader.acknowledge();
     expect(load(leader)).toEqual(nothing);
   });
+});
+
+it("a leader that has no room for readers still gives a new group its rows", () => {
+  const fleet = filled({ ...options, readersMax: 2 });
+  const waiting = { ...page({ at: "tail" }, 600_000), consistency: "local" } as const;
+  fleet.ask("main/1", doing(createCommand("a")));
+  const answers = [1, 2, 3].map(() => answersOf(fleet.node("main/1"), waiting, 600_000));
+  expect(answers.at(-1)).toMatchObject(refused("too-many-readers"));
+  split(fleet);
+  expect(isBorn(fleet, "main~8/1")).toBe(true);
 });

@@ -116,6 +116,14 @@ describe.each([
     expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
   });
 
+  test("a new Worker finds them although a former node hangs for longer than its request", async () => {
+    const status = nodes.status.bind(nodes);
+    nodes.status = (to) => (to.cluster === group && to.id === 7 ? new Promise(() => {}) : status(to));
+    nodes.witnessed.set(group, { groups: 1, lastId: 7 });
+    const answer = await nodes.isolate().send("GET", `/v1/logs/${name}?timeout_ms=1000`);
+    expect(answer.status).toBe(200);
+  });
+
   test("that node is no survivor", async () => {
     nodes.fleet.ask(`${group}/3`, { kind: "read-index" });
     nodes.fleet.pass(3_000);

@@ -44,14 +44,18 @@ export async function restoreAliases(recovered: Visit, elsewhere: readonly Descr
 /**
  * Writes the aliases of a new group into the old one, before the new group is given up. Afterwards a writer could take such a name
  * first. The forks may live in third groups, which have lost nothing. `old` is the visit to the old group, and `from` the new group's
- * first slot. Throws as `Router.toLeader`, but never `moved`.
+ * first slot. Throws as `Router.toLeader` if not even the newest aliases can be written, but never `moved`.
  */
 export async function takeAliasesBack(old: Visit, from: number): Promise<void> {
   // The answer names the groups to search. A split in doubt does not hold up a query about a system log.
   await ask(old, { kind: "describe", name: ALIASES_LOG }, newest);
   const guests = await guestsElsewhere(old, groupNameAt(clusterNameOf(old.cluster.name), from));
+  const lost = newestFirst(guests.filter(({ name }) => slotOf(name) >= from));
   try {
-    await send(old, guests);
+    await send(old, lost.slice(0, logsMax));
+    await send(within(old, leftMs(old) / 2), lost.slice(logsMax)).catch((error) =>
+      reportLack(old.cluster, error),
+    );
   } catch (error) {
     // The group has no such open split, so it refuses the cancellation too.
     if (!(error instanceof Problem) || error.kind !== "moved") throw error;
@@ -78,19 +82,22 @@ async function guestsIn(group: Visit, pages: { left: number }): Promise<readonly
   return guests;
 }
 
-/** Sends each alias to the group of its name. The newest go first, because a recovery loses the newest entries. */
+/** The newest aliases go first, because the newest entries get lost. */
+const newestFirst = (guests: readonly Description[]): readonly Description[] =>
+  guests.toSorted((a, b) => b.state.createdAt - a.state.createdAt);
+
+/** Sends each alias to the group of its name. */
 async function writeAliases(at: Visit, guests: readonly Description[]): Promise<void> {
-  const newestFirst = guests.toSorted((a, b) => b.state.createdAt - a.state.createdAt);
   const write = async ([home, own]: [Cluster, readonly Description[]]): Promise<void> => {
     try {
       await send({ ...at, cluster: home }, own);
     } catch (error) {
       // The group has named a split.
       if (own.some((guest) => homeOf(at, guest).name !== home.name)) return writeAliases(at, own);
-      report(`${home.name} may lack the aliases of forks in other groups`, error);
+      reportLack(home, error);
     }
   };
-  await Promise.all([...Map.groupBy(newestFirst, (guest) => homeOf(at, guest))].map(write));
+  await Promise.all([...Map.groupBy(newestFirst(guests), (guest) => homeOf(at, guest))].map(write));
 }
 
 /** Proposes aliases. The leader refuses each name that has an alias or a log already, and writes nothing for it. */
@@ -118,6 +125,9 @@ function within(at: Visit, ms: number): Visit {
   const deadline = Math.min(at.call.deadline, at.api.world.now() + ms);
   return { ...at, call: { ...at.call, deadline, beganAt: null } };
 }
+
+const reportLack = ({ name }: Cluster, error: unknown): void =>
+  report(`${name} may lack the aliases of forks in other groups`, error);
 
 function report(harm: string, error: unknown): void {
   if (!(error instanceof Problem)) throw error;

@@ -10,7 +10,7 @@ import { type Cluster, inIdentity, NODES_MAX } from "../../routing/cluster.ts";
 import { assertWithin } from "../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { regions } from "../../routing/regions.ts";
-import { inTime } from "../../routing/survey.ts";
+import { orElse } from "../../routing/survey.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
@@ -165,8 +165,8 @@ async function setUpEach(
     const base = { cluster, ...inIdentity(groups), region, regions, configuration, configurationIndex };
     const prepare = (): Promise<boolean> => {
       const preparing = nodes.prepare({ cluster, id, region }, { ...base, id });
-      const mayBeLost = configuration.forced !== null && id < configuration.nextId + NODES_MAX;
-      return mayBeLost ? inTime(silenceMs, preparing, false) : preparing;
+      const mayBeLost = configuration.recoveryTerm > 0 && id < configuration.nextId + NODES_MAX;
+      return mayBeLost ? orElse(silenceMs, preparing, false) : preparing;
     };
     while (!(await prepare())) id++;
     await startPrepared(nodes, { cluster, id, region });

@@ -9,7 +9,7 @@ import { limitReached, withLimit } from "../../routing/attempts.ts";
 import { leaveSigns } from "../../routing/bootstrap.ts";
 import { NODES_MAX } from "../../routing/cluster.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
-import { askWitness, isEmpty, nodesSeenBy, type Survey, survey } from "../../routing/survey.ts";
+import { isEmpty, nodesSeenBy, type Survey, survey, tryWitness } from "../../routing/survey.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { Failure, NodeAddress, RecoverRefused } from "../../transport/protocol.ts";
 import type { Status } from "../../transport/status.ts";
@@ -109,7 +109,7 @@ async function findNode(
   // Only half of the time: lost nodes may not answer until the timeout.
   const timeoutMs = leftMs(at) / 2;
   // The known nodes may all be former members that have missed their removal.
-  const later = askWitness(call.nodes, cluster, null, timeoutMs / 4).then((news) =>
+  const later = tryWitness(call.nodes, cluster, null, timeoutMs / 4).then((news) =>
     nodesSeenBy(news, cluster),
   );
   const first = await survey(call.nodes, known, timeoutMs, undefined, later);

@@ -112,7 +112,7 @@ export class Reclaimer {
     if (index === null) return [];
     const term = storage.term(index);
     if (term === null) return [];
-    const moment = { index, term, configurationTerm: storage.term(raft.state.configurationIndex) ?? term };
+    const moment = { index, term, isReconfigured: raft.state.configurationIndex > 0 };
     const view = storage.view(index);
     const known = new Map<LogId, number>();
     const slots = this.#parts.splits.slotsAt(index);

@@ -70,14 +70,17 @@ export class Dismissal {
   }
 
   #call(id: NodeId, request: DismissRequest): void {
-    const { host, raft } = this.#parts;
+    const { host, raft, enter, now } = this.#parts;
     const answered = this.#answered;
     host.forward(id, request, raft.state.options.electionTimeoutMs, (answer) => {
       // A node without storage is never a member again.
       const isEmpty = answer?.kind === "failure" && answer.reason === "no-such-cluster";
       if (answer?.kind === "dismissed") this.#nextId = Math.max(this.#nextId, answer.nextId);
       if (answer?.kind === "dismissed" || isEmpty) answered.add(id);
-      if (this.#waiting().length === 0) this.#doneIndex = this.#index;
+      if (this.#waiting().length > 0 || this.#doneIndex === this.#index) return;
+      this.#doneIndex = this.#index;
+      // Only the next sleep stores the note. Without it, the next instance would call all nodes again.
+      enter(() => raft.wake(now()));
     });
   }
 }

@@ -45,6 +45,8 @@ export class Load {
    * after their requests are over.
    */
   refusal(request: Request, unconfirmed: number): FailureReason | null {
+    // A split must get through when the node is overloaded. Each new node has only one pull under way.
+    if (request.kind === "query" && request.query.kind === "pull") return null;
     const { tenant = "" } = request;
     const { requestsMax, readersMax } = this.#limits;
     const abandoned = unconfirmed - this.requests.total;

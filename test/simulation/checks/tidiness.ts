@@ -30,8 +30,8 @@ export class Tidiness {
 
   /**
    * The bucket has the volumes that readers may need, and nothing else, but for objects of a leader with records that can still be
-   * read: it may yet propose their entries. Without CheckQuorum, one that was deposed never learns that it can't. A removed node may
-   * hold the entry of an object up to the term of the last configuration.
+   * read: it may yet propose their entries. Without CheckQuorum, one that was deposed never learns that it can't. After a change of
+   * members, a removed node may hold the entry of any such object.
    */
   #isArchiveClean(last: number, machines: readonly Machine[]): boolean {
     const lives = [...this.#replay.names.values()].flat();
@@ -41,12 +41,12 @@ export class Tidiness {
     });
     const led = machines.flatMap(({ leads, status }) => (leads ? (status?.currentTerm ?? []) : []));
     const entries = Array.from({ length: last }, (_, at) => this.#oracle.committed(at + 1).entry);
-    const changedIn = entries.findLast(({ kind }) => kind === "configuration")?.term ?? 0;
+    const isReconfigured = entries.some(({ kind }) => kind === "configuration");
     const mayFollow = (name: string): boolean => {
       const named = parseName(name);
       const life = lives.find(({ id }) => id === named?.log);
       if (named === null || life === undefined || named.until <= firstNeeded(life, last)) return false;
-      return led.includes(named.term) || named.term <= changedIn;
+      return led.includes(named.term) || isReconfigured;
     };
     const objects = [...this.#bucket.objects.keys()].filter(
       (name) => needed.includes(name) || !mayFollow(name),
