@@ -159,7 +159,7 @@ export class Node {
     }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
     else if (request.kind === "dismiss") this.#dismiss(request, answer);
-    else if (request.kind !== "recover" && this.#successors !== null) answer(notLeader);
+    else if (this.#isSuperseded(request)) answer(notLeader);
     else if (request.kind === "recover" && this.#boot && isSign(this.#boot.identity)) answer(notLeader);
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
     else if (this.#founding === null) answer(noSuchCluster);
@@ -172,6 +172,13 @@ export class Node {
       });
     }
     return () => {};
+  }
+
+  /** Whether a request is for the group that has given this node up. Only a later recovery is not. */
+  #isSuperseded(request: Request): boolean {
+    const successors = this.#successors;
+    if (successors === null) return false;
+    return request.kind !== "recover" || (request.sentAt ?? this.#host.now()) <= successors.recoveryTerm;
   }
 
   /** Stops a node that was given up. One that is only prepared starts for that, because a late message could start it too. */
@@ -247,6 +254,11 @@ export class Node {
   /** Null for a node that belongs to no cluster. */
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
+    if (status && this.#successors !== null) {
+      // The nodes that were given up may have split by themselves. No Worker must learn of such a group.
+      const { cuts: _cuts, split: _split, ...rest } = status;
+      return rest;
+    }
     const hasGivenUp = this.#founding !== null && this.#founding.state !== "pulling";
     return status && hasGivenUp ? { ...status, isRemoved: true } : status;
   }

@@ -235,14 +235,14 @@ const termLeap = 1_000;
  * its uncommitted entries will be committed. This is not part of Raft: if the nodes that were given up come back, they are a
  * second cluster of the same name until this node tells them that they were removed. The log keeps a record of the recovery.
  *
- * The lost members may go through terms that this node never hears of. So this node's next term is `timestamp`, ms since the
+ * The lost members may go through terms that this node never hears of. So this node's next term is `sentAt`, ms since the
  * epoch: a number that elections never reach. Then no entry and no volume of this cluster has a term that the lost members use.
- * If two survivors both recover, the later one wins. So even a node that was given up can recover, if the survivor is lost too.
+ * If two survivors both recover, the one that was asked later wins, however late the other request arrives. So even a node that was given up can recover, if the survivor is lost too.
  */
 export function forceRecovery(
   state: State,
   lost: readonly NodeId[],
-  timestamp: number,
+  { timestamp, sentAt }: { readonly timestamp: number; readonly sentAt: number },
   now: number,
 ): Index | RecoveryRefusal {
   const listenedMs = now - Math.max(state.listensSince, state.leaderHeardAt);
@@ -252,7 +252,7 @@ export function forceRecovery(
   if (!isExact) return "other-members";
   if (hasHalfSnapshot(state)) return "half-snapshot";
   state.isRemoved = false;
-  enterTerm(state, Math.max(timestamp, state.currentTerm + termLeap), state.id, "forced-recovery");
+  enterTerm(state, Math.max(sentAt, state.currentTerm + termLeap), state.id, "forced-recovery");
   resetElectionDeadline(state, now);
   state.leader = null;
   takeRole(state, { name: "candidate", votes: new Map() }, "forced-recovery");

@@ -129,11 +129,16 @@ export class Raft {
     return { index: appendConfiguration(state, state.role, next, now), term: state.currentTerm };
   }
 
-  /** Only for the loss of a quorum: see `forceRecovery`. `timestamp` is ms since the epoch. */
-  recover(lost: readonly NodeId[], timestamp: number, now: number): Proposed | RecoveryRefusal {
+  /** Only for the loss of a quorum: see `forceRecovery`. `timestamp` and `sentAt` are ms since the epoch. */
+  recover(
+    lost: readonly NodeId[],
+    timestamp: number,
+    now: number,
+    sentAt = timestamp,
+  ): Proposed | RecoveryRefusal {
     this.#expectTaken();
     this.#expectAwake();
-    const index = forceRecovery(this.#state, lost, timestamp, now);
+    const index = forceRecovery(this.#state, lost, { timestamp, sentAt }, now);
     return typeof index === "string" ? index : { index, term: this.#state.currentTerm };
   }
 

@@ -76,7 +76,7 @@ export class Router {
   ): Promise<MembersAnswer | RecoverRefused | Failure> {
     const timeoutMs = Math.max(0, call.deadline - this.#world.now());
     const target = { node, mayHandOn: false };
-    return this.#ask(call, cluster, target, { kind: "recover", lost }, timeoutMs);
+    return this.#ask(call, cluster, target, { kind: "recover", lost, sentAt: this.#world.now() }, timeoutMs);
   }
 
   /**

@@ -106,6 +106,8 @@ export interface RecoverRequest {
   readonly kind: "recover";
   /** All other members, which are given up. */
   readonly lost: readonly NodeId[];
+  /** When the Worker sent the request, ms since the epoch. Of two recoveries the later one wins. Absent: when it arrives. */
+  readonly sentAt?: number;
 }
 
 /** The leader of a recovered group calls a node that is no member. The node stops for good, unless it knows that recovery or a later one. */

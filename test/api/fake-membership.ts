@@ -41,7 +41,7 @@ export class FakeMembership {
   recover(node: RecoveringNode): { readonly answer: Answer; readonly after: Placed } {
     const { placed, lost, clock } = node;
     const state = stateOf(node, this.readableIndex);
-    const reason = forceRecovery(state, lost, clock, 0);
+    const reason = forceRecovery(state, lost, { timestamp: clock, sentAt: clock }, 0);
     const after = { configuration: state.configuration, configurationIndex: state.configurationIndex };
     return typeof reason === "string"
       ? { answer: { kind: "recover-refused", reason, ...placed }, after: placed }

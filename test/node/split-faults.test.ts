@@ -4,6 +4,7 @@ import { toIndex } from "../../src/raft/types.ts";
 import type { Pulled, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
+import type { Fleet } from "./fleet.ts";
 import {
   batch,
   cuts,
@@ -11,6 +12,7 @@ import {
   described,
   doing,
   filled,
+  grow,
   high,
   isBorn,
   low,
@@ -104,6 +106,31 @@ test.each([
   const tails = newNodes.map((node) => fleet.ask(node, described(high)));
   expect(tails).toMatchObject([3, 2, 3].map((tail) => ({ result: { tail } })));
   expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
+});
+
+describe("if a member is replaced during the copy", () => {
+  function copying(leader: number): Fleet {
+    const fleet = filled();
+    fleet.passes = (_, to) => to !== "main~8/3";
+    fleet.ask("main/1", { kind: "split" });
+    grow(fleet, "main/1", [4]);
+    fleet.ask("main/1", { kind: "transfer", to: leader });
+    fleet.until(() => fleet.node(`main/${leader}`).status()?.role === "leader");
+    fleet.pass(100);
+    fleet.ask(`main/${leader}`, { kind: "members", change: { add: [], remove: [1], expectedIndex: null } });
+    fleet.pass(100);
+    fleet.passes = () => true;
+    fleet.until(() => stepOf(fleet, `main/${leader}`) === undefined);
+    return fleet;
+  }
+
+  test("the copy of the leader leads first", () => {
+    expect(copying(2).node("main~8/2").status()?.role).toBe("leader");
+  });
+
+  test("a leader that no new node copies cancels the split", () => {
+    expect(copying(4).node("main/4").status()?.cuts).toMatchObject([{ isCancelled: true }]);
+  });
 });
 
 test.each<[string, (page: Pulled) => Partial<Pulled>]>([

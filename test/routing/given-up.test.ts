@@ -1,6 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
-import { api, beginScene, dataOf, low, nodes, useIsolate } from "./split-scene.ts";
+import type { Request } from "../../src/transport/protocol.ts";
+import { TransportError } from "../../src/transport/transport-error.ts";
+import { api, beginScene, dataOf, high, low, nodes, recover, useIsolate } from "./split-scene.ts";
 
 const members = "/v1/clusters/main/members";
 
@@ -69,6 +71,41 @@ describe("nodes that were given up, and never call the recovered group, stop and
     await recoverAt(2, [1, 3]);
     await expectOneGroup([1, 3, 4, 5]);
   });
+});
+
+test.each([
+  ["before", () => {}],
+  ["after", () => nodes.fleet.until(() => hasStopped(3))],
+])("a recovery that arrives late, %s its node was dismissed, does not stop a later one", async (_, wait) => {
+  const happen = (): never => {
+    throw new TransportError("slow");
+  };
+  nodes.loseMajority();
+  nodes.events.push({ when: "before", matches: ({ kind }) => kind === "recover", happen });
+  expect(await recover()).toMatchObject({ json: { type: "/problems/outcome-unknown" } });
+  const late = nodes.asked.findLast(({ kind }) => kind === "recover") as Request;
+  await recoverAt(2, [1, 3]);
+  await api.appendRecords(low, { data: "kept" });
+  nodes.down.delete("main/3");
+  wait();
+  nodes.fleet.ask("main/3", late);
+  nodes.fleet.pass(5_000);
+  expect([hasStopped(2), hasStopped(3), await dataOf(low)]).toEqual([false, true, [low, "kept"]]);
+});
+
+test("no Worker learns of a group that the nodes which were given up have split off", async () => {
+  await recoverAt(1, [2, 3]);
+  await change(2);
+  nodes.split();
+  nodes.down.add("main/4").add("main/5");
+  useIsolate();
+  await recoverAt(2, [1, 3]);
+  nodes.down.clear();
+  nodes.fleet.until(() => [1, 4, 5].every(hasStopped));
+  await api.appendRecords(high, { data: "kept" });
+  const fresh = nodes.isolate();
+  await fresh.send("GET", "/v1/clusters/main");
+  expect((await fresh.read(high)).json.records).toMatchObject([{ data: high }, { data: "kept" }]);
 });
 
 test("a survivor gets new members although the next number belongs to a silent node that it never knew", async () => {

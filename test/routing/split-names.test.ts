@@ -151,12 +151,19 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
     expect(nodes.query("main/3", aliases)).toMatchObject({ result: { documents: [{ key: otherLow }] } });
   });
 
-  test("keeps its name although a writer asks for it between the recovery and the repair", async () => {
-    const happen = () => nodes.isolate().send("PUT", `/v1/logs/${otherLow}?timeout_ms=500`);
-    nodes.events.push({ when: "after", matches: ({ kind }) => kind === "recover", happen });
-    expect((await recover()).status).toBe(200);
-    expect([nodes.events, await dataOf(otherLow)]).toEqual([[], [high, "own"]]);
-  });
+  test.each([
+    ["log", {}],
+    ["fork", { fork: { source: upper } }],
+  ])(
+    "keeps its name although a writer asks for a %s between the recovery and the repair",
+    async (_, body) => {
+      await maker.send("PUT", `/v1/logs/${upper}`);
+      const happen = () => nodes.isolate().sendJson("PUT", `/v1/logs/${otherLow}?timeout_ms=500`, body);
+      nodes.events.push({ when: "after", matches: ({ kind }) => kind === "recover", happen });
+      expect((await recover()).status).toBe(200);
+      expect([nodes.events, await dataOf(otherLow)]).toEqual([[], [high, "own"]]);
+    },
+  );
 
   test.each([
     ["makes", (name: string) => put(name)],
@@ -185,7 +192,6 @@ describe("a fork whose alias the survivor of a forced recovery lacks", () => {
   test("is deleted, and an isolate that remembers the alias goes on with a restore of that name", async () => {
     expect((await maker.send("DELETE", `/v1/logs/${otherLow}`)).status).toBe(204);
     expect((await recover()).status).toBe(200);
-    nodes.fleet.pass(5_000);
     expect((await beginRestore(otherLow)).status).toBe(204);
     useIsolate(maker);
     expect((await restore(otherLow, { kind: "skip", to: 5 }, { kind: "skip", to: 7 })).status).toBe(204);

@@ -205,17 +205,8 @@ export class Splitter {
   #advance(split: Split, leader: Leader): boolean {
     const step = this.#nextStep(split, leader);
     if (step !== "split") return step !== null && this.#write(split.at, step);
-    const first = Math.max(0, this.#sourcesOf(split).indexOf(this.#parts.raft.state.id)) + 1;
+    const first = Math.max(0, split.voters.indexOf(this.#parts.raft.state.id)) + 1;
     return this.#write(split.at, step, encodeStep(first));
-  }
-
-  /**
-   * The member that each new node copies, in the order of the new nodes. No checksum shows that a member has lost a row. So no
-   * follower is copied twice, and the leader's copy leads first: the new group is no worse than the old one.
-   */
-  #sourcesOf({ voters }: Split): readonly NodeId[] {
-    const { configuration, id: leader } = this.#parts.raft.state;
-    return voters.map((id) => (configuration.voters.includes(id) ? id : leader));
   }
 
   #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
@@ -227,6 +218,8 @@ export class Splitter {
     if (split.steps.abandoned !== NEVER) return allHold(split.steps.abandoned) ? "cancelled" : null;
     if (this.#parts.splits.isInDoubt(split)) return this.#endOfDoubt(split);
     if (isSplit) return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
+    // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node copies a member that was added.
+    if (!split.voters.includes(this.#parts.raft.state.id)) return "cancelled";
     // Whichever member survives a lost majority must know of the plan. It must hold no earlier leader's step `cancelled`, which its
     // recovery would commit. An entry of this term has replaced any such step.
     const isKnown = allHold(Math.max(split.steps.planned, termStart));
@@ -309,10 +302,11 @@ export class Splitter {
   #callFor(split: Split, id: NodeId): FoundRequest {
     const { at, regions, recoveryTerm: planTerm, steps } = split;
     const { cluster: group, groups } = this.#parts.identity;
-    const { configuration, commitIndex } = this.#parts.raft.state;
+    const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
     const own = bootstrapIdentity(groupNameAt(clusterNameOf(group), at), id, regions);
     const isSplit = steps.split !== NEVER;
-    const source = this.#sourcesOf(split)[id - 1];
+    // No checksum shows that a member has lost a row. So no follower is copied twice.
+    const source = configuration.voters.find((voter) => voter === split.voters[id - 1]) ?? leader;
     const members = votersIn(configuration).toSorted(
       (a, b) => Number(b.id === source) - Number(a.id === source),
     );

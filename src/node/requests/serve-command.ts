@@ -4,9 +4,8 @@ import type { Proposal } from "../../log/decision.ts";
 import type { Quota } from "../../log/documents.ts";
 import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
 import { formatOf } from "../../log/format-of.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs } from "../../log/limits.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import { isRefused, type Outcome } from "../../log/outcome.ts";
-import { isWhole, type Slots } from "../../log/slot.ts";
 import type { Command } from "../../log/types.ts";
 import { lowered } from "../../soft-invariant.ts";
 import { answerTo } from "../../transport/answers.ts";
@@ -85,24 +84,11 @@ function serveAs(
   const home = { slots: parts.splits.slotsAt(lastIndex), slot: shares[0]?.caller.slot, cut };
   const decision = parts.intact(() => decide(command, parts.logs, parts.host.now(), beganAt, home));
   if (decision === null) return failAll(parts, "unreadable", shares);
-  if (decision.kind === "propose" && mayHideFork(parts, decision, home.slots))
-    return failAll(parts, "not-leader", shares);
   if (decision.kind === "propose") return propose(parts, command.name, decision, shares);
   const answer = toAnswer(decision.outcome);
   for (const { ticket } of shares.map(({ caller }) => caller))
     confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
   return isRefused(decision.outcome) ? answer : null;
-}
-
-/** For how long after a forced recovery a group gives no name its first log, ms. */
-const aliasRepairMs = 5_000;
-
-/** Whether an entry takes a name whose alias a forced recovery may have lost. The Worker is just writing such aliases again. */
-function mayHideFork({ raft, host, logs }: MemberParts, { entry }: Proposal, slots: Slots): boolean {
-  if (entry.kind !== "create" || isWhole(slots) || systemLogs.includes(entry.name)) return false;
-  // The term of a recovery is its time.
-  const sinceMs = Math.abs(host.now() - raft.state.configuration.recoveryTerm);
-  return sinceMs < aliasRepairMs && logs.life(entry.name) === null;
 }
 
 function propose(
