@@ -154,7 +154,7 @@ export class Node {
     answer: (answer: Answer) => void,
   ): () => void {
     if (request.kind === "query" && request.query.kind === "pull" && this.#member !== null) {
-      const voters = votersIn(this.#member.raft.state.configuration);
+      const voters = this.#successors?.members ?? votersIn(this.#member.raft.state.configuration);
       return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
     }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
@@ -257,7 +257,7 @@ export class Node {
     if (status && this.#successors !== null) {
       // The nodes that were given up may have split by themselves. No Worker must learn of such a group.
       const { cuts: _cuts, split: _split, ...rest } = status;
-      return rest;
+      return { ...rest, successors: this.#successors };
     }
     const hasGivenUp = this.#founding !== null && this.#founding.state !== "pulling";
     return status && hasGivenUp ? { ...status, isRemoved: true } : status;

@@ -51,7 +51,9 @@ export async function survey(
     found.set(member.id, answer);
     if (typeof answer === "string") return;
     heard?.(answer);
-    await Promise.all(addressesOf(member.cluster, answer.configuration).map(ask));
+    const { cluster } = member;
+    const successors = answer.successors?.members.map((successor) => ({ cluster, ...successor })) ?? [];
+    await Promise.all([...addressesOf(cluster, answer.configuration), ...successors].map(ask));
   };
   await Promise.all([...members.map(ask), others?.then((more) => Promise.all(more.map(ask)))]);
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");

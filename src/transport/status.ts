@@ -1,5 +1,5 @@
 import type { Cut } from "../log/splits.ts";
-import type { Configuration, Identity, Part, Phase } from "../raft/configuration.ts";
+import type { Configuration, Identity, Members, Part, Phase } from "../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../raft/types.ts";
 
 /**
@@ -38,6 +38,8 @@ export interface Status {
   readonly plans?: readonly number[];
   /** A member has told the node that it was removed, or given up. Its own configuration may not show that. Or a new group's node will never be born. */
   readonly isRemoved?: true;
+  /** The members of the group that has given this node up, if its leader has named them. */
+  readonly successors?: Members;
   /** Absent: no split is under way. */
   readonly split?: SplitStatus;
   /** Only a leader reports it. Absent: the group is over no mark, or will split. */

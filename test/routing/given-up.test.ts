@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
+import { described, newNodes } from "../node/splitting.ts";
 import { api, beginScene, dataOf, high, low, nodes, recover, useIsolate } from "./split-scene.ts";
 
 const members = "/v1/clusters/main/members";
@@ -25,10 +26,12 @@ async function recoverAt(id: number, lost: readonly number[]): Promise<void> {
 const hasStopped = (id: number): boolean => nodes.fleet.node(`main/${id}`).status()?.isRemoved === true;
 
 /** The network heals while no request wakes the recovered group. Then old and new isolates must use the same group. */
-async function expectOneGroup(givenUp: readonly number[]): Promise<void> {
+async function expectOneGroup(givenUp: readonly number[], silent: readonly number[] = []): Promise<void> {
   nodes.down.clear();
+  for (const id of silent) nodes.down.add(`main/${id}`);
   nodes.fleet.until(() => givenUp.every(hasStopped));
   for (const id of givenUp) nodes.fleet.restart(`main/${id}`);
+  expect((await nodes.isolate().send("GET", "/v1/clusters/main")).json.leader).not.toBeNull();
   await nodes.isolate().appendRecords(low, { data: "new" });
   await api.appendRecords(low, { data: "old" });
   expect(await dataOf(low)).toEqual([low, "new", "old"]);
@@ -37,16 +40,16 @@ async function expectOneGroup(givenUp: readonly number[]): Promise<void> {
 beforeEach(beginScene);
 
 describe("nodes that were given up, and never call the recovered group, stop and name its members", () => {
-  test("if the survivor has lost its storage since", async () => {
+  test("if the survivor is lost since", async () => {
     await change(1, [1]);
     await recoverAt(4, [2, 3]);
     await change(2);
     await api.read(low);
-    nodes.fleet.wipe("main/4");
+    nodes.down.add("main/4");
     nodes.fleet.ask("main/5", { kind: "read-index" });
     nodes.fleet.pass(3_000);
     await change(1, [4]);
-    await expectOneGroup([1, 2, 3]);
+    await expectOneGroup([1, 2, 3], [4]);
   });
 
   test("if they have removed the survivor among themselves", async () => {
@@ -106,6 +109,24 @@ test("no Worker learns of a group that the nodes which were given up have split 
   const fresh = nodes.isolate();
   await fresh.send("GET", "/v1/clusters/main");
   expect((await fresh.read(high)).json.records).toMatchObject([{ data: high }, { data: "kept" }]);
+});
+
+test("a new group hears through the stopped nodes that it was given up, although the survivor is lost", async () => {
+  nodes.beginSplit();
+  nodes.fleet.passes = (from, to) => !from.startsWith("main/") || !to.startsWith("main~8/3");
+  nodes.fleet.pass(500);
+  nodes.fleet.passes = (from, to) => !nodes.down.has(from) && !nodes.down.has(to);
+  for (const node of newNodes) nodes.down.add(node);
+  await recoverAt(3, [1, 2]);
+  await api.send("DELETE", "/v1/clusters/main/groups/0/splits/8?accept_data_loss=true");
+  await change(3, [3]);
+  nodes.fleet.wipe("main/3");
+  for (const id of [1, 2]) nodes.down.delete(`main/${id}`);
+  nodes.fleet.until(() => [1, 2].every(hasStopped));
+  nodes.down.clear();
+  nodes.fleet.ask("main~8/1", { kind: "read-index" });
+  nodes.fleet.pass(5_000);
+  expect(nodes.fleet.ask("main~8/1", described(high))).toMatchObject({ reason: "moved" });
 });
 
 test("a survivor gets new members although the next number belongs to a silent node that it never knew", async () => {

@@ -182,7 +182,8 @@ function failureProblem({ cluster, id }: NodeAddress, { reason, limit }: Failure
         `Node ${id} has a damaged step of a split, so it does not know its logs. Nothing happened. Choose another survivor, or restore a backup.`,
       );
     default: {
-      const detail = "The answer was lost. If the node continues alone, the status shows it as `forced`.";
+      const detail =
+        "The answer was lost. Once the node answers, the status shows it as `forced` if it continues alone. Until then, take the other nodes for given up.";
       return withLimit(new Problem("outcome-unknown", detail), limit);
     }
   }
