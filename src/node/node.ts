@@ -290,10 +290,10 @@ function serveIn(
   mayHandOn: boolean,
   give: (answer: Answer) => void,
 ): () => void {
-  const { splits, raft } = member;
+  const { splits } = member;
   const answer = (given: Answer): void =>
     give(splits.all.length === 0 ? given : { cuts: splits.cuts, ...given });
-  const refusal = splits.refusal(request, raft.state.commitIndex);
+  const refusal = splits.refusal(request, splits.committedTo);
   // A removed node may never hear that a split was cancelled.
   if (refusal !== "moved" || member.replica.isOut)
     return member.request(request, timeoutMs, mayHandOn, answer);

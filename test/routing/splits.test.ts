@@ -6,7 +6,7 @@ import { StreamLookup } from "../../src/streams/subscriptions/stream-lookup.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { type Harness, problem } from "../api/harness.ts";
 import { damage, grow, newNodes } from "../node/splitting.ts";
-import { isCommand, isQuery } from "./fleet-nodes.ts";
+import { FleetNodes, isCommand, isQuery } from "./fleet-nodes.ts";
 import {
   api,
   beginScene,
@@ -383,4 +383,14 @@ describe("a tenant", () => {
     expect((await recover(id)).status).toBe(200);
     expectLimit(`${group}/3`, 7);
   });
+});
+
+test("one member of the old group leads a new isolate on, although it has started again and knows no commit", async () => {
+  const empty = new FleetNodes();
+  empty.split();
+  await empty.isolate().send("PUT", `/v1/logs/${high}`);
+  empty.loseMajority();
+  empty.fleet.restart("main/3");
+  expect(empty.fleet.node("main/3").status()?.commitIndex).toBe(0);
+  expect((await empty.isolate().read(high)).status).toBe(200);
 });

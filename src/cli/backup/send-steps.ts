@@ -125,5 +125,5 @@ async function* logsThere(timberline: Timberline, only: string | null): AsyncGen
 
 function inTheWayText(name: string, only: string | null): string {
   if (only !== null) return `Nothing was done: there is a log ${name} already. Choose another name.`;
-  return `Nothing was done: the cluster has a log ${name} that this restore has not made. Delete that log, or make a new cluster with \`timberline clusters create NAME\`, and name it with --cluster. Single logs can be restored under other names, with --log and --as.`;
+  return `Nothing was done: the cluster has a log ${name} that this restore has not made. Make a new cluster with \`timberline clusters create NAME\`, and name it with --cluster. With one group, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`;
 }

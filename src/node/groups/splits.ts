@@ -98,14 +98,22 @@ export class Splits {
     return this.isDamaged || this.slotsAt(after).until !== this.slotsAt(upTo).until;
   }
 
+  /** The last index that is known to be committed. A node that has started again may know no commit, but a release proves one. */
+  get committedTo(): Index {
+    let index = this.#raft.state.commitIndex;
+    for (const { steps } of this.all)
+      if (steps.released !== NEVER && steps.split > index) index = steps.split;
+    return index;
+  }
+
   /** What Workers learn of the splits. Only committed steps count. */
   get cuts(): readonly Cut[] {
     const { commitIndex } = this.#raft.state;
+    const { committedTo } = this;
     return this.all.flatMap(({ at, regions, recoveryTerm, steps }): readonly Cut[] => {
       const cut = { at, regions, ...(recoveryTerm > 0 && { recoveryTerm }) };
       if (steps.cancelled <= commitIndex) return [{ ...cut, isCancelled: true }];
-      // A node that has started again may know no commit index. But a release is written only once `split` is committed.
-      return steps.split <= commitIndex || steps.released !== NEVER ? [cut] : [];
+      return steps.split <= committedTo ? [cut] : [];
     });
   }
 
