@@ -103,9 +103,13 @@ export class Node {
   /** The members of the group that has given this node up. Null: it has named none, or this node was recovered since. */
   get #successors(): Members | null {
     const successors = this.#boot?.successors;
-    return successors && successors.recoveryTerm > (this.configuration?.recoveryTerm ?? 0)
-      ? successors
-      : null;
+    return successors && this.#isSucceededBy(successors) ? successors : null;
+  }
+
+  /** Whether a recovered group has taken this node's place for good. A sign was never its member, whatever recovery it knows. */
+  #isSucceededBy({ recoveryTerm }: Members): boolean {
+    const own = this.configuration?.recoveryTerm ?? 0;
+    return recoveryTerm > own || (recoveryTerm === own && this.#boot !== null && isSign(this.#boot.identity));
   }
 
   /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another identity already. */
@@ -194,7 +198,7 @@ export class Node {
       const { configuration } = member.raft.state;
       const known = this.#successors;
       const isNews = known === null || compareMarks(markOfMembers(successors), markOfMembers(known)) > 0;
-      if (this.#boot !== null && isNews && successors.recoveryTerm > configuration.recoveryTerm) {
+      if (this.#boot !== null && isNews && this.#isSucceededBy(successors)) {
         this.#host.storage.setSuccessors(successors);
         this.#boot = { ...this.#boot, successors };
       }
@@ -254,11 +258,8 @@ export class Node {
   /** Null for a node that belongs to no cluster. */
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
-    if (status && this.#successors !== null) {
-      // The nodes that were given up may have split by themselves. No Worker must learn of such a group.
-      const { cuts: _cuts, split: _split, ...rest } = status;
-      return { ...rest, successors: this.#successors };
-    }
+    const successors = this.#successors;
+    if (status && successors) return { ...status, successors };
     const hasGivenUp = this.#founding !== null && this.#founding.state !== "pulling";
     return status && hasGivenUp ? { ...status, isRemoved: true } : status;
   }

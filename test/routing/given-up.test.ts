@@ -111,22 +111,42 @@ test("no Worker learns of a group that the nodes which were given up have split 
   expect((await fresh.read(high)).json.records).toMatchObject([{ data: high }, { data: "kept" }]);
 });
 
-test("a new group hears through the stopped nodes that it was given up, although the survivor is lost", async () => {
-  nodes.beginSplit();
-  nodes.fleet.passes = (from, to) => !from.startsWith("main/") || !to.startsWith("main~8/3");
-  nodes.fleet.pass(500);
-  nodes.fleet.passes = (from, to) => !nodes.down.has(from) && !nodes.down.has(to);
-  for (const node of newNodes) nodes.down.add(node);
-  await recoverAt(3, [1, 2]);
-  await api.send("DELETE", "/v1/clusters/main/groups/0/splits/8?accept_data_loss=true");
-  await change(3, [3]);
-  nodes.fleet.wipe("main/3");
-  for (const id of [1, 2]) nodes.down.delete(`main/${id}`);
-  nodes.fleet.until(() => [1, 2].every(hasStopped));
-  nodes.down.clear();
-  nodes.fleet.ask("main~8/1", { kind: "read-index" });
+test.each(["stopped nodes", "signs"])(
+  "a new group hears through %s that it was given up, although the survivor is lost",
+  async (former) => {
+    nodes.beginSplit();
+    nodes.fleet.passes = (from, to) => !from.startsWith("main/") || !to.startsWith("main~8/3");
+    nodes.fleet.pass(500);
+    nodes.fleet.passes = (from, to) => !nodes.down.has(from) && !nodes.down.has(to);
+    for (const node of newNodes) nodes.down.add(node);
+    await recoverAt(3, [1, 2]);
+    for (const node of former === "signs" ? ["main/1", "main/2"] : []) {
+      nodes.fleet.wipe(node);
+      nodes.down.delete(node);
+    }
+    await api.send("DELETE", "/v1/clusters/main/groups/0/splits/8?accept_data_loss=true");
+    await change(3, [3]);
+    nodes.fleet.wipe("main/3");
+    for (const id of [1, 2]) nodes.down.delete(`main/${id}`);
+    nodes.fleet.until(() => [1, 2].every(hasStopped));
+    nodes.down.clear();
+    nodes.fleet.ask("main~8/1", { kind: "read-index" });
+    nodes.fleet.pass(5_000);
+    expect(nodes.fleet.ask("main~8/1", described(high))).toMatchObject({ reason: "moved" });
+  },
+);
+
+test("a stopped node that knows a split still keeps a node that has missed it from being recovered", async () => {
+  await change(1, [1]);
+  nodes.fleet.until(() => nodes.fleet.ask("main/2", { kind: "split" }).kind === "split");
   nodes.fleet.pass(5_000);
-  expect(nodes.fleet.ask("main~8/1", described(high))).toMatchObject({ reason: "moved" });
+  await recoverAt(4, [2, 3]);
+  nodes.down.clear();
+  nodes.fleet.pass(5_000);
+  nodes.fleet.wipe("main/4");
+  const body = { lost: [2, 3, 4], accept_data_loss: true, accept_unknown_splits: true };
+  const answer = await nodes.isolate().sendJson("POST", `${members}/1/recover`, body);
+  expect(answer.json.type).toBe("/problems/recovery-misses-split");
 });
 
 test("a survivor gets new members although the next number belongs to a silent node that it never knew", async () => {

@@ -114,13 +114,18 @@ async function findNode(
   );
   const first = await survey(call.nodes, known, timeoutMs, undefined, later);
   const seen = isEmpty(first) ? await api.router.survey(call, cluster, leftMs(at) / 2) : first;
-  for (const { identity, cuts } of seen.statuses) api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
   // Nodes that are silent because of a limit of the account are not lost.
   if (seen.limit !== undefined) throw limitReached(seen.limit);
   const survivor = seen.found.get(id) ?? "absent";
   if (survivor === "absent") throw nodeNotFound(cluster.name, id);
   if (survivor === "unreachable") throw new Problem("unavailable", `Node ${id} did not answer in time.`);
-  return { survivor, seen };
+  // The splits of nodes that the survivor's own group has given up don't count. They may have split by themselves.
+  const { recoveryTerm } = survivor.configuration;
+  const statuses = seen.statuses.filter(
+    ({ successors }) => !successors || successors.recoveryTerm > recoveryTerm,
+  );
+  for (const { identity, cuts } of statuses) api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
+  return { survivor, seen: { ...seen, statuses } };
 }
 
 /**

@@ -18,8 +18,9 @@ const answerMs = 1_000;
 
 /** Asks the members of the visit's group, and learns the groups from each answer at once. Then it calls `heard`. */
 function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: () => void): Promise<Survey> {
-  return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts }) => {
-    api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
+  return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts, successors }) => {
+    // The nodes that were given up may have split by themselves. No request must go to such a group.
+    api.roster.learnGroups(cluster, identity.groups ?? 1, successors ? [] : cuts);
     heard?.();
   });
 }
@@ -109,7 +110,9 @@ export async function reachGroup(at: Visit, id: string): Promise<Visit> {
  */
 export async function findBorn(at: Visit, { statuses }: Survey): Promise<void> {
   // A removed node may still report a split that has ended long ago. So the first report is not enough.
-  const open = statuses.flatMap(({ split }) => (split && split.step !== "clearing" ? split : []));
+  const open = statuses.flatMap(({ split, successors }) =>
+    split && split.step !== "clearing" && !successors ? split : [],
+  );
   // The lost regions may be silent here too, and a recovery needs the rest of the time.
   const call = { ...at.call, deadline: at.call.deadline - leftMs(at) / 2 };
   const asked = Array.from(new Map(open.map((split) => [split.at, split])).values(), (split) => {
