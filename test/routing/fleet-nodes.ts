@@ -11,6 +11,7 @@ import { Harness } from "../api/harness.ts";
 import { answersOf } from "../node/fake-host.ts";
 import { Fleet } from "../node/fleet.ts";
 import { options } from "../node/leader.ts";
+import type { MemoryBucket } from "../node/memory-bucket.ts";
 
 /** Something that happens once: just before the first matching call arrives, or while its answer is on the way. */
 interface Event {
@@ -38,8 +39,8 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     sleep: async (ms) => this.fleet.pass(ms),
   };
 
-  constructor(others: Partial<NodeOptions> = {}) {
-    this.fleet = new Fleet({ ...options, sleepAfterMs: 200, ...others });
+  constructor(others: Partial<NodeOptions> = {}, archive: MemoryBucket | null = null) {
+    this.fleet = new Fleet({ ...options, sleepAfterMs: 200, ...others }, archive);
     this.fleet.passes = (from, to) => !this.down.has(from) && !this.down.has(to);
   }
 

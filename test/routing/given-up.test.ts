@@ -1,8 +1,13 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
+import { options } from "../node/leader.ts";
+import { MemoryBucket } from "../node/memory-bucket.ts";
 import { described, newNodes } from "../node/splitting.ts";
+import { appendTo } from "../storage/fixture.ts";
+import { FleetNodes } from "./fleet-nodes.ts";
 import { api, beginScene, dataOf, high, low, nodes, recover, useIsolate } from "./split-scene.ts";
 
 const members = "/v1/clusters/main/members";
@@ -194,4 +199,36 @@ test("a late dismissal does not stop a node that was recovered since, or one of 
       });
     }
   expect([[3, 4].some(hasStopped), await dataOf(low)]).toEqual([false, [low]]);
+});
+
+test("a silent survivor that returns removes none of the old nodes' volumes, so a later recovery there loses nothing", async () => {
+  const rule = { afterBytes: 0, afterAgeMs: null };
+  const bucket = new MemoryBucket();
+  const own = new FleetNodes(
+    { archive: { ...options.archive, rule, patrolMs: 500 }, tailEntries: 1 },
+    bucket,
+  );
+  const send = (path: string, body: object) => own.isolate().sendJson("POST", members + path, body);
+  own.loseMajority();
+  await send("/3/recover", { lost: [1, 2], accept_data_loss: true });
+  own.down.clear();
+  own.down.add("main/3");
+  own.fleet.pass(3_000);
+  await send("", { add: [{ region: "eeur" }], remove: [3] });
+  const writer = own.isolate();
+  await writer.send("PUT", `/v1/logs/${low}`);
+  for (let at = 0; at < 6; at += 1) await writer.appendRecords(low, { data: "x".repeat(60) });
+  own.fleet.pass(3_000);
+  const volumes = [...bucket.objects.keys()];
+  expect(volumes).not.toEqual([]);
+  own.down.clear();
+  for (let at = 0; at < 20; at += 1) {
+    own.fleet.ask("main/3", { kind: "command", command: at === 0 ? createCommand(high) : appendTo(high) });
+    own.fleet.pass(500);
+  }
+  expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining(volumes));
+  const body = { lost: [2, 4], accept_data_loss: true, accept_unknown_splits: true };
+  expect((await send("/1/recover", body)).status).toBe(200);
+  own.fleet.pass(3_000);
+  expect((await own.isolate().read(low)).json.records).toHaveLength(6);
 });

@@ -121,11 +121,12 @@ export class Reclaimer {
 
   /**
    * The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. Or the group
-   * was split off and has not cleared: then the old group may still take the logs back, and needs their volumes.
+   * was split off and has not cleared: then the old group may still take the logs back, and needs their volumes. Or this node
+   * is alone after a forced recovery: it may have been silent for long, while the old nodes served and archived.
    */
   #heldByAll(): Index | null {
-    const { role, commitIndex, snapshot } = this.#parts.raft.state;
-    if (role.name !== "leader") return null;
+    const { role, commitIndex, snapshot, configuration } = this.#parts.raft.state;
+    if (role.name !== "leader" || configuration.forced !== null) return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
     return index < Math.max(snapshot.index, this.#parts.splits.own?.steps.cleared ?? 0) ? null : index;
