@@ -157,13 +157,18 @@ export class Node {
     mayHandOn: boolean,
     answer: (answer: Answer) => void,
   ): () => void {
-    if (request.kind === "query" && request.query.kind === "pull" && this.#member !== null) {
-      const voters = this.#successors?.members ?? votersIn(this.#member.raft.state.configuration);
+    if (
+      request.kind === "query" &&
+      request.query.kind === "pull" &&
+      this.#member !== null &&
+      this.#successors === null
+    ) {
+      const voters = votersIn(this.#member.raft.state.configuration);
       return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
     }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
     else if (request.kind === "dismiss") this.#dismiss(request, answer);
-    else if (this.#isSuperseded(request)) answer(notLeader);
+    else if (this.#isSuperseded(request)) answer({ ...notLeader, voters: this.#successors?.members ?? [] });
     else if (request.kind === "recover" && this.#boot && isSign(this.#boot.identity)) answer(notLeader);
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
     else if (this.#founding === null) answer(noSuchCluster);
@@ -178,7 +183,10 @@ export class Node {
     return () => {};
   }
 
-  /** Whether a request is for the group that has given this node up. Only a later recovery is not. */
+  /**
+   * Whether a request is for the group that has given this node up. Only a later recovery is not. The answer names no splits,
+   * because that group may have ended them in another way.
+   */
   #isSuperseded(request: Request): boolean {
     const successors = this.#successors;
     if (successors === null) return false;

@@ -258,7 +258,7 @@ export interface UsageQuery {
 interface Mapped {
   /** The committed splits that the node knew when it answered. Absent: none. */
   readonly cuts?: readonly Cut[];
-  /** Only in the answer to a pull: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
+  /** Only for a pull, or from a node that was given up: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
   readonly voters?: Origin["members"];
 }
 

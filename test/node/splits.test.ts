@@ -212,7 +212,7 @@ describe("a split", () => {
     for (let at = 0; at < 4; at += 1) fleet.ask("main/1", doing(appendTo(CATALOGUE, { bytes: 60 })));
     fleet.until(() => bucket.objects.size > 0);
     const [volume = ""] = bucket.objects.keys();
-    const orphan = volume.replace(/^\w+/, "3fff");
+    const orphan = volume.replace(/^\w+\/\d+/, `3fff/${"1".padStart(16, "0")}`);
     bucket.objects.set(orphan, new Uint8Array(1));
     for (let at = 0; at < 9; at += 1) fleet.ask("main~2/1", doing(createCommand(`log-${at}`), 0x2000));
     fleet.until(() => !bucket.objects.has(orphan));

@@ -154,6 +154,38 @@ test("a stopped node that knows a split still keeps a node that has missed it fr
   expect(answer.json.type).toBe("/problems/recovery-misses-split");
 });
 
+test("a node is no survivor if another one knows that both were given up", async () => {
+  await recoverAt(3, [1, 2]);
+  nodes.down.delete("main/2");
+  nodes.fleet.until(() => nodes.fleet.node("main/2").status()?.successors !== undefined);
+  nodes.down.add("main/3").delete("main/1");
+  const body = { lost: [2, 3], accept_data_loss: true };
+  const answer = await nodes.isolate().sendJson("POST", `${members}/1/recover`, body);
+  expect(answer.json.type).toBe("/problems/recovery-not-member");
+});
+
+test("a stopped node tells a new group of no cancellation, because the later recovery may have kept that group", async () => {
+  nodes.beginSplit();
+  for (const node of newNodes) nodes.down.add(node);
+  nodes.fleet.pass(500);
+  await recoverAt(2, [1, 3]);
+  await api.send("DELETE", "/v1/clusters/main/groups/0/splits/8?accept_data_loss=true");
+  nodes.fleet.pass(500);
+  const pull = { kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 0 } as const;
+  expect(nodes.query("main/2", pull).cuts).toMatchObject([{ isCancelled: true }]);
+  useIsolate();
+  await recoverAt(3, [1, 2]);
+  nodes.down.delete("main/2");
+  nodes.fleet.until(() => hasStopped(2));
+  const voters = [{ id: 3, region: "weur" }];
+  expect(nodes.query("main/2", pull)).toEqual({
+    kind: "failure",
+    reason: "not-leader",
+    leader: null,
+    voters,
+  });
+});
+
 test("a survivor gets new members although the next number belongs to a silent node that it never knew", async () => {
   nodes.down.add("main/3");
   await change(1, [2]);

@@ -33,7 +33,7 @@ const recoveryInput = z
       .boolean()
       .default(false)
       .describe(
-        "Needed for a node that is not a member. If its group has split since it was one, it takes the new group's logs for its own, and removes their records from the archive.",
+        "Needed for a node that is not a member. If its group has split since it was one, it takes the new group's logs for its own, and may remove their records from the archive.",
       ),
   })
   .openapi("RecoveryInput", { example: { lost: [2, 3], accept_data_loss: true } });
@@ -130,7 +130,7 @@ async function findNode(
 
 /**
  * Throws if this isolate or another node knows of a split whose plan the survivor lacks. The survivor would serve the new group's
- * slots, and remove its volumes as orphans. The plan is enough: with it, the survivor asks the new nodes (decision 25).
+ * slots, and could remove its volumes. The plan is enough: with it, the survivor asks the new nodes (decision 25).
  */
 function assertKnowsSplits({ api, cluster }: Visit, { identity, plans = [] }: Status, seen: Survey): void {
   // The group's slots end where the next group begins. If a split made that border, it is in this group's log.
@@ -148,8 +148,17 @@ function assertKnowsSplits({ api, cluster }: Visit, { identity, plans = [] }: St
  * plan. The Worker can't look for a new group instead: the call would create its objects, maybe in the wrong regions.
  */
 function assertMember({ identity: { id }, configuration, isRemoved }: Status, seen: Survey): void {
-  if (!isRemoved && isMember(configuration, id) && isMember(seen.configuration ?? configuration, id)) return;
-  const detail = `Node ${id} was removed, or has not caught up since it was added. So it may have missed a split. Choose a member.`;
+  const isGivenUp = seen.statuses.some(
+    ({ successors }) => successors && successors.recoveryTerm > configuration.recoveryTerm,
+  );
+  if (
+    !isRemoved &&
+    !isGivenUp &&
+    isMember(configuration, id) &&
+    isMember(seen.configuration ?? configuration, id)
+  )
+    return;
+  const detail = `Node ${id} was removed or given up, or has not caught up since it was added. So it may have missed a split. Choose a member.`;
   throw new Problem("recovery-not-member", detail);
 }
 

@@ -107,15 +107,17 @@ export class Reclaimer {
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
-    const { storage, raft, intact } = this.#parts;
+    const { storage, raft, splits, intact } = this.#parts;
     const index = this.#heldByAll();
     if (index === null) return [];
     const term = storage.term(index);
     if (term === null) return [];
-    const moment = { index, term, isReconfigured: raft.state.configurationIndex > 0 };
+    const { configuration, configurationIndex } = raft.state;
+    const hasFormerNodes = configurationIndex > 0 || splits.own !== undefined;
+    const moment = { index, term, hasFormerNodes, recoveryTerm: configuration.recoveryTerm };
     const view = storage.view(index);
     const known = new Map<LogId, number>();
-    const slots = this.#parts.splits.slotsAt(index);
+    const slots = splits.slotsAt(index);
     return names.filter((name) => intact(() => isObsolete(name, view, moment, known, slots)));
   }
 

@@ -108,11 +108,10 @@ export class Splits {
 
   /** What Workers learn of the splits. Only committed steps count. */
   get cuts(): readonly Cut[] {
-    const { commitIndex } = this.#raft.state;
     const { committedTo } = this;
     return this.all.flatMap(({ at, regions, recoveryTerm, steps }): readonly Cut[] => {
       const cut = { at, regions, ...(recoveryTerm > 0 && { recoveryTerm }) };
-      if (steps.cancelled <= commitIndex) return [{ ...cut, isCancelled: true }];
+      if (steps.cancelled <= committedTo) return [{ ...cut, isCancelled: true }];
       return steps.split <= committedTo ? [cut] : [];
     });
   }
