@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { mutants as chaosMutants } from "../../chaos/mutants/mutant-list.ts";
-import { deletionMutants } from "./deletion-mutants.ts";
 import { mutants } from "./mutant-list.ts";
 import { splitMutants } from "./split-mutants.ts";
+import { testedMutants } from "./tested-mutants.ts";
 
-test.each([...mutants, ...splitMutants, ...deletionMutants, ...chaosMutants])(
+test.each([...mutants, ...splitMutants, ...testedMutants, ...chaosMutants])(
   "the fault still applies: $name",
   ({ file, original, fault }) => {
     const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");

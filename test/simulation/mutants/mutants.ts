@@ -7,11 +7,11 @@ import { defaultEvents, splitEvents } from "../replay-command.ts";
 import { search } from "../search.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
-import { deletionMutants, type TestedMutant } from "./deletion-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
 import { type SplitMutant, splitMutants } from "./split-mutants.ts";
+import { type TestedMutant, testedMutants } from "./tested-mutants.ts";
 
 const seedsMax = 5_000;
 
@@ -19,7 +19,7 @@ const USAGE = `Usage: npm run sim:mutants -- [options]
 
 Puts known faults into a copy of the core, one at a time, and prints after how many seeds the simulator finds each.
 Exits with 1 if a fault survives ${seedsMax} seeds, or if the seed that finds it also finds something without it.
-Faults in code that the simulator does not run must fail their tests instead.
+Faults that the simulator does not reach must fail their tests instead.
 
   --only REGEX   Only the faults whose names match
   --help         Show this`;
@@ -59,7 +59,7 @@ async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
   return without === undefined;
 }
 
-/** Whether the tests of alarms pass without the fault, and fail with it. */
+/** Whether its tests pass without the fault, and fail with it. */
 function failsTests(mutant: TestedMutant): boolean {
   const copy = new MutatedCopy([
     "package.json",
@@ -71,7 +71,7 @@ function failsTests(mutant: TestedMutant): boolean {
     "src",
     "test",
   ]);
-  const command = ["node_modules/vitest/vitest.mjs", "run", mutant.tests, "-t", "alarm"];
+  const command = ["node_modules/vitest/vitest.mjs", "run", mutant.tests, "-t", mutant.named];
   const passes = (): boolean => spawnSync(process.execPath, command, { cwd: copy.directory }).status === 0;
   try {
     const isFound = passes() && !copy.with(mutant, passes);
@@ -86,7 +86,7 @@ await runProgram(USAGE, async () => {
   const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
   const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
   const simulated = [...mutants, ...splitMutants];
-  const [chosen, tested] = [simulated.filter(isChosen), deletionMutants.filter(isChosen)];
+  const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
   const copy = new MutatedCopy();
   let isRight = true;
   try {

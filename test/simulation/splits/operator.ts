@@ -206,7 +206,7 @@ export class Operator {
       const isStuck = [configuration.voters, configuration.outgoing].some(lacksMajority);
       const first = configuration.voters.find(isDead);
       if (first === undefined && !isStuck) continue;
-      const [survivor] = this.#survivors(ledger);
+      const [survivor = this.#survivors(ledger, true)[0]] = this.#survivors(ledger);
       // If the lost node led a sleeping group, the others elect nobody until a request wakes them.
       if (hasDisasters && survivor !== undefined) this.#ask(survivor, { kind: "read-index" });
       if (first !== undefined && !isStuck)
@@ -288,13 +288,15 @@ export class Operator {
       this.#wipeAll(groupNameAt("main", split.at));
   }
 
-  /** The voters that can go on alone. Only first nodes count, because a new Worker knows no others. Disasters leave signs. */
-  #survivors({ group, configuration, regions }: Ledger): readonly Machine[] {
-    const { hasDisasters } = this.#world.plan;
+  /** The voters that can go on alone. Only first nodes count, because a new Worker knows no others. With `isAny`, signs lead to them. */
+  #survivors(
+    { group, configuration, regions }: Ledger,
+    isAny = this.#world.plan.hasDisasters,
+  ): readonly Machine[] {
     return configuration.voters
       .map((id) => this.#network.machine(group, id))
       .filter(({ disk }) => !disk.wasDamaged)
-      .filter(({ isStarted, id }) => isStarted && (hasDisasters || id <= regions.length));
+      .filter(({ isStarted, id }) => isStarted && (isAny || id <= regions.length));
   }
 
   #recover(ledger: Ledger, survivor: Machine): void {
@@ -312,7 +314,7 @@ export class Operator {
       const configuration = survivor.status?.configuration ?? ledger.configuration;
       this.isRecovering &&= ledger.configuration.recoveryTerm === recoveryTerm;
       if (!this.isRecovering) {
-        if (world.plan.hasDisasters) this.#keepFindable(ledger);
+        if (world.plan.hasDisasters || survivor.id > ledger.regions.length) this.#keepFindable(ledger);
         this.onRecovered();
         this.#leaveSigns(ledger.group, ledger.regions, ledger);
         return;

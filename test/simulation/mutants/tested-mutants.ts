@@ -1,17 +1,20 @@
 import type { Mutant } from "./mutant.ts";
 
-/** A known fault in an object's own shell. The simulator does not run that code, so one file of tests must find the fault. */
+/** A known fault in code that the simulator does not run, or reaches only once in many thousand seeds. So tests must find it. */
 export interface TestedMutant extends Mutant {
+  /** The file of these tests, and a part of their names. */
   readonly tests: string;
+  readonly named: string;
 }
 
-export const deletionMutants: readonly TestedMutant[] = [
+export const testedMutants: readonly TestedMutant[] = [
   {
     name: "a node removes its alarm before its data",
     file: "src/node/object/deletable.ts",
     original: "await storage.deleteAll();",
     fault: "await storage.deleteAlarm(); await storage.deleteAll();",
     tests: "test/routing/deletion.test.ts",
+    named: "alarm",
   },
   {
     name: "the deliverer removes its alarm before its data",
@@ -19,5 +22,14 @@ export const deletionMutants: readonly TestedMutant[] = [
     original: "await this.ctx.storage.deleteAll();",
     fault: "await this.ctx.storage.deleteAlarm(); await this.ctx.storage.deleteAll();",
     tests: "test/workerd/subscriptions.test.ts",
+    named: "alarm",
+  },
+  {
+    name: "split: the old leader calls no added member",
+    file: "src/node/groups/splitter.ts",
+    original: "of this.#toCall(split)",
+    fault: "of this.#contacts",
+    tests: "test/routing/lost-nodes.test.ts",
+    named: "only an added node knows",
   },
 ];
