@@ -81,7 +81,7 @@ export class Connection {
     this.#root = `${String(options.url).replace(/\/+$/, "")}/${below}`;
   }
 
-  /** A read with this `min_index` sees all that this client wrote or read before. */
+  /** A read with this `min_index` sees all that this client appended or read before. */
   get index(): number {
     return this.#index;
   }

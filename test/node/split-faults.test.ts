@@ -108,6 +108,16 @@ test.each([
   expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
 });
 
+test("a follower whose step `split` is hidden by a wrong column still knows of the split", () => {
+  const fleet = filled();
+  split(fleet);
+  const { database } = fleet.host("main/2");
+  database.sql.exec("UPDATE entries SET log = log + 64 WHERE key LIKE 'g:%:split'");
+  database.markDurable(database.written);
+  fleet.restart("main/2");
+  expect(fleet.node("main/2").status()?.cuts).toEqual(cuts);
+});
+
 describe("if a member is replaced during the copy", () => {
   function copying(leader: number): Fleet {
     const fleet = filled();

@@ -164,6 +164,22 @@ test("a node is no survivor if another one knows that both were given up", async
   expect(answer.json.type).toBe("/problems/recovery-not-member");
 });
 
+test("a former survivor is no survivor again if a stopped node knows that it was replaced", async () => {
+  await recoverAt(3, [1, 2]);
+  await change(2);
+  nodes.down.clear();
+  nodes.down.add("main/3");
+  nodes.fleet.ask("main/4", { kind: "read-index" });
+  nodes.fleet.pass(3_000);
+  useIsolate();
+  await api.send("GET", "/v1/clusters/main");
+  await change(1, [3]);
+  nodes.down.add("main/4").add("main/5").add("main/6").delete("main/3");
+  const body = { lost: [4, 5], accept_data_loss: true };
+  const answer = await nodes.isolate().sendJson("POST", `${members}/3/recover`, body);
+  expect(answer.json.type).toBe("/problems/recovery-not-member");
+});
+
 test("a stopped node tells a new group of no cancellation, because the later recovery may have kept that group", async () => {
   nodes.beginSplit();
   for (const node of newNodes) nodes.down.add(node);

@@ -2,7 +2,7 @@ import { groupQuery, nodeId, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { firstSlotOf, groupIdAt } from "../../log/slot.ts";
-import { isMember, membersOf } from "../../raft/configuration.ts";
+import { isMember, type Members, membersOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
 import { limitReached, withLimit } from "../../routing/attempts.ts";
@@ -147,19 +147,24 @@ function assertKnowsSplits({ api, cluster }: Visit, { identity, plans = [] }: St
  * Throws if the survivor or another node knows that the survivor is not a member. A split waits only until the members hold its
  * plan. The Worker can't look for a new group instead: the call would create its objects, maybe in the wrong regions.
  */
-function assertMember({ identity: { id }, configuration, isRemoved }: Status, seen: Survey): void {
-  const isGivenUp = seen.statuses.some(
-    ({ successors }) => successors && successors.recoveryTerm > configuration.recoveryTerm,
-  );
-  if (
-    !isRemoved &&
-    !isGivenUp &&
-    isMember(configuration, id) &&
-    isMember(seen.configuration ?? configuration, id)
-  )
-    return;
+function assertMember(survivor: Status, seen: Survey): void {
+  const { identity, configuration, isRemoved } = survivor;
+  const { id } = identity;
+  const answers = [...seen.found.values()].filter((answer) => typeof answer !== "string");
+  const isLeftOut = answers.some(({ successors }) => successors && leavesOut(successors, survivor));
+  const isListed = isMember(configuration, id) && isMember(seen.configuration ?? configuration, id);
+  if (isListed && !isRemoved && !isLeftOut) return;
   const detail = `Node ${id} was removed or given up, or has not caught up since it was added. So it may have missed a split. Choose a member.`;
   throw new Problem("recovery-not-member", detail);
+}
+
+/** Whether the members of a recovered group show that a node was given up or removed, and not just added after them. */
+function leavesOut({ members, recoveryTerm, configurationIndex }: Members, node: Status): boolean {
+  const own = node.configuration.recoveryTerm;
+  if (recoveryTerm !== own) return recoveryTerm > own;
+  const ids = members.map(({ id }) => id);
+  const isLater = configurationIndex > node.configurationIndex || Math.max(...ids) > node.identity.id;
+  return isLater && !ids.includes(node.identity.id);
 }
 
 function refusalProblem(refused: RecoverRefused): Problem {
