@@ -343,10 +343,10 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   const overload = member?.growth.overload ?? null;
   const isRemoved = state?.isRemoved === true;
   if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
-  const { cuts, all } = member.splits;
+  const { cuts, plans } = member.splits;
   const split = member.splitter.status;
   const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
-  return { ...status, cuts, plans: all.map(({ at }) => at), ...rare };
+  return { ...status, cuts, plans, ...rare };
 }
 
 /** Only a leader knows the state of its peers. */

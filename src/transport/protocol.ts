@@ -466,7 +466,7 @@ export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly kind: "pulled";
   /** The first leader of the new group, if the last row is the step `split`; else null. */
   readonly leader: NodeId | null;
-  /** The split is cancelled or released, or there is none. Or the node begins too late to be born. */
+  /** The split is cancelled or released. Or the node begins too late to be born. */
   readonly isOver: boolean;
   /** The old group has the step `cleared`, so it can never take the slots back. */
   readonly isCleared?: true;

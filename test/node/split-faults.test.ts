@@ -118,6 +118,25 @@ test("a follower whose step `split` is hidden by a wrong column still knows of t
   expect(fleet.node("main/2").status()?.cuts).toEqual(cuts);
 });
 
+test("a follower whose plan is hidden by a wrong column makes no new node give up", () => {
+  const fleet = filled();
+  splitWithout(fleet, newNodes);
+  fleet.pass(100);
+  const { database } = fleet.host("main/2");
+  database.sql.exec("UPDATE entries SET name = 'other' WHERE name = '_groups'");
+  database.markDurable(database.written);
+  fleet.restart("main/2");
+  fleet.passes = () => true;
+  const until = fleet.host("main/1").now() + 4_000;
+  for (const host of newNodes.map((node) => fleet.host(node))) {
+    const ask = host.ask.bind(host);
+    host.ask = (to, request, ms, done) =>
+      to.id === 2 || host.now() >= until ? ask(to, request, ms, done) : done(null);
+  }
+  fleet.until(() => newNodes.every((node) => isBorn(fleet, node)));
+  expect(fleet.ask("main~8/1", described(high))).toMatchObject({ result: { tail: 3 } });
+});
+
 describe("if a member is replaced during the copy", () => {
   function copying(leader: number): Fleet {
     const fleet = filled();

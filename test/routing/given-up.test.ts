@@ -3,6 +3,7 @@ import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
+import { answersOf } from "../node/fake-host.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
 import { described, newNodes } from "../node/splitting.ts";
@@ -279,4 +280,26 @@ test("a silent survivor that returns removes none of the old nodes' volumes, so 
   expect((await send("/1/recover", body)).status).toBe(200);
   own.fleet.pass(3_000);
   expect((await own.isolate().read(low)).json.records).toHaveLength(6);
+});
+
+test("a node with a cancellation that was never committed is no survivor once the new group serves", async () => {
+  const { fleet } = nodes;
+  for (const node of newNodes) nodes.down.add(node);
+  fleet.ask("main/1", { kind: "split" });
+  fleet.pass(100);
+  nodes.down.add("main/1");
+  answersOf(fleet.node("main/1"), { kind: "split", cancel: { at: 0x8000, acceptsLoss: false } });
+  fleet.pass(3_000);
+  useIsolate();
+  await api.read(low);
+  for (const node of newNodes) nodes.down.delete(node);
+  await change(1, [1]);
+  fleet.until(() => nodes.stepAt("main/2") === undefined);
+  expect((await api.appendRecords(high, { data: "kept" })).status).toBe(200);
+  fleet.passes = () => false;
+  nodes.down.add("main/2").add("main/4").delete("main/1");
+  const body = { lost: [2, 3], accept_data_loss: true, accept_unknown_splits: true };
+  expect((await api.sendJson("POST", `${members}/1/recover`, body)).json.type).toBe(
+    "/problems/recovery-misses-split",
+  );
 });

@@ -106,6 +106,14 @@ export class Splits {
     return index;
   }
 
+  /** The slots of the splits that a forced recovery here would respect. It would commit a cancellation that the group may never have made. */
+  get plans(): readonly number[] {
+    const { committedTo } = this;
+    const isUnsure = ({ steps }: Split): boolean =>
+      steps.cancelled !== NEVER && steps.cancelled > committedTo && steps.abandoned === NEVER;
+    return this.all.filter((split) => !isUnsure(split)).map(({ at }) => at);
+  }
+
   /** What Workers learn of the splits. Only committed steps count. */
   get cuts(): readonly Cut[] {
     const { committedTo } = this;
@@ -189,7 +197,8 @@ export class Splits {
     } as const;
     if (this.all.some((one) => one.at === at && one.steps.cleared !== NEVER))
       return { ...nothing, isOver: true, isCleared: true };
-    if (split?.at !== at) return { ...nothing, isOver: true };
+    // A wrong column can hide the plan, so a node that lacks it proves no end.
+    if (split?.at !== at) return { ...nothing, isOver: this.all.some((one) => one.at === at) };
     // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
     if (after === 0 && split.steps.split <= upTo) return { ...nothing, isOver: true };
     const end = toIndex(Math.min(upTo, split.steps.split));
