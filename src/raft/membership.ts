@@ -237,7 +237,8 @@ const termLeap = 1_000;
  *
  * The lost members may go through terms that this node never hears of. So this node's next term is `sentAt`, ms since the
  * epoch: a number that elections never reach. Then no entry and no volume of this cluster has a term that the lost members use.
- * If two survivors both recover, the one that was asked later wins, however late the other request arrives. So even a node that was given up can recover, if the survivor is lost too.
+ * If two survivors both recover, the one that was asked later wins, however late the other request arrives.
+ * So even a node that was given up can recover, if the survivor is lost too.
  */
 export function forceRecovery(
   state: State,

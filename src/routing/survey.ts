@@ -155,10 +155,11 @@ const searchStepMs = 3_000;
 const silentMax = 3;
 
 /**
- * Searches a group whose `known` members have no leader, and are empty in part. They may be former members that lead nowhere. So it
- * asks the first nodes, and all that the witness names. If they are empty, the witness may have missed a change, and the next numbers
- * follow. That goes one by one, because a call would place a later member in the wrong region. Also returns how many groups the cluster
- * had at its bootstrap; null: nobody knows, so the group may be new. `heard` is as in `survey`.
+ * Searches a group whose `known` members have no leader, while at least one is empty. They may be former members that lead nowhere. So
+ * it asks the first nodes, and all that the witness names. If they are empty, the witness may have missed a change, so it tries the next
+ * numbers. That goes one by one, because a call would place a later member in the wrong region. `heard` gets each status at once.
+ *
+ * It also returns how many groups the cluster had at its bootstrap. That is null if the group may be new.
  */
 export async function search(
   nodes: Nodes,
