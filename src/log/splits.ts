@@ -57,8 +57,8 @@ export interface Split extends Cut {
 /** The index of a step that has not happened. It compares as later than any entry. */
 export const NEVER = toIndex(Number.POSITIVE_INFINITY);
 
-/** The prefix of the keys of steps. */
-export const STEP_PREFIX = "g:";
+/** The prefix of the keys of steps. No name of a log or tenant has a `#`, so no other document has such a key. */
+export const STEP_PREFIX = "g#";
 
 /** The key of a step's document. */
 export const stepKey = (at: number, step: Step): string => `${STEP_PREFIX}${at}:${step}`;
@@ -81,10 +81,7 @@ export function splitsIn(documents: readonly Document[]): readonly Split[] {
     const [at, fields] = [Number(slot), unpack(value)];
     const before = splits.get(at) ?? planOf(at, fields);
     const leader = step === "split" ? toNatural(fields[0]) : before.leader;
-    const steps = { ...before.steps, [step]: version };
-    // A release proves the step `split`, even if a wrong column hides its row.
-    if (steps.released < steps.split) steps.split = steps.released;
-    splits.set(at, { ...before, leader, timestamp, steps });
+    splits.set(at, { ...before, leader, timestamp, steps: { ...before.steps, [step]: version } });
   }
   return [...splits.values()];
 }
@@ -106,8 +103,8 @@ function planOf(at: number, [regions, recoveryTerm, voters, group, known]: reado
   return { ...plan, voters: toList(voters).map(toNatural), origin, leader: null, steps, timestamp: 0 };
 }
 
-/** Whether the data of an entry may be a step. Only documents are decoded, because every written entry is checked. */
-export function mayBeStep(data: Uint8Array): boolean {
+/** Whether the data of an entry is a step. Only documents are decoded, because every written entry is checked. */
+export function isStep(data: Uint8Array): boolean {
   const entry = isDocument(data) ? decodeLogEntry(data) : null;
   return entry?.kind === "document" && entry.key.startsWith(STEP_PREFIX);
 }

@@ -189,7 +189,7 @@ export class Member {
       storageLimitBytes: this.#storageLimit.mark,
       storageIsFull: this.#storageLimit.isFull,
       storageIsExhausted: this.#storageLimit.isExhausted,
-      damagedRows: this.#scrubber.damaged,
+      damagedRows: this.#scrubber.damaged || Number(this.splits.isDamaged),
       repairedRows: this.#scrubber.repaired,
       brokenInvariants: softInvariants.broken,
     };

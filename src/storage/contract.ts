@@ -66,6 +66,8 @@ export interface Storage extends LogReader {
   holdings(range: NameRange): readonly Holding[];
   /** Documents of one log, in code point order of their keys. */
   documents(range: DocumentRange): readonly Document[];
+  /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
+  steps(): readonly Document[];
   /**
    * The lives that entries in (after, upTo] created, appended to, changed or deleted. For a created log, the result also has
    * the previous life of its name, which may have expired without an entry.

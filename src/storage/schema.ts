@@ -9,6 +9,7 @@ import { VOLUME } from "./row.ts";
  * - Rows up to `judged_index` were judged, and the rows that they made dead are removed.
  * - `removal` has a row once the node knows that it was removed.
  * - `successors` is set once the group that has given the node up has named its members.
+ * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
  * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the ballast was dropped.
  */
 const node = `
@@ -28,7 +29,8 @@ const node = `
     sleep_round INTEGER,
     sleep_absent TEXT,
     sleep_notes TEXT,
-    successors TEXT
+    successors TEXT,
+    step_sum INTEGER NOT NULL DEFAULT 0
   ) STRICT;
   CREATE TABLE removal (one INTEGER PRIMARY KEY CHECK (one = 1)) STRICT;
   CREATE TABLE ballast (until INTEGER PRIMARY KEY, zeros BLOB NOT NULL) STRICT;

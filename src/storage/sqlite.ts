@@ -1,4 +1,8 @@
+import { GROUPS_LOG } from "../log/limits.ts";
+import { STEP_PREFIX } from "../log/splits.ts";
+import type { Document } from "../log/view.ts";
 import type { Identity, Members } from "../raft/configuration.ts";
+import { crc32c } from "../raft/crc32c.ts";
 import { type Persist, voidsMark } from "../raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
 import {
@@ -104,24 +108,54 @@ export class SqliteStorage extends SqliteReads implements Storage {
     const { hardState, sleep, truncateFrom, snapshot, append } = persist;
     if (hardState !== null) updateHardState(this.sql, hardState);
     if (sleep !== null && !voidsMark(persist)) updateSleep(this.sql, sleep, persist.notes ?? null);
-    if (truncateFrom !== null) this.sql.exec("DELETE FROM entries WHERE idx >= ?", truncateFrom);
+    if (truncateFrom !== null) this.#truncate(truncateFrom);
     for (const row of snapshot?.rows ?? []) this.#insert(row);
     if (snapshot !== null) updateSnapshot(this.sql, snapshot.mark);
     for (const entry of append) this.#insert(entry);
     this.#lastIndex = lastIndex;
   }
 
+  #truncate(from: Index): void {
+    const query = `SELECT idx AS version, key FROM entries WHERE idx >= ? AND +key GLOB '${STEP_PREFIX}*'`;
+    const steps = this.sql.exec<{ version: Index; key: string }>(query, from).toArray();
+    if (steps.length > 0) this.sql.exec("UPDATE node SET step_sum = step_sum - ?", sumOf(steps));
+    this.sql.exec("DELETE FROM entries WHERE idx >= ?", from);
+  }
+
   #insert(entry: Entry): void {
     const logged = toLogEntry(entry);
-    if (logged?.kind !== "archive") {
-      insertEntry(this.sql, entry, logged);
-      return;
-    }
-    const { log, volume } = logged;
-    this.#asOne(() => {
-      insertEntry(this.sql, entry, logged);
-      this.sql.exec("INSERT INTO volumes (idx, log, until) VALUES (?, ?, ?)", entry.index, log, volume.until);
-    });
+    const { index } = entry;
+    const insertWith = (statement: string, ...bindings: readonly number[]): void =>
+      this.#asOne(() => {
+        insertEntry(this.sql, entry, logged);
+        this.sql.exec(statement, ...bindings);
+      });
+    if (logged?.kind === "archive")
+      insertWith(
+        "INSERT INTO volumes (idx, log, until) VALUES (?, ?, ?)",
+        index,
+        logged.log,
+        logged.volume.until,
+      );
+    else if (logged?.kind === "document" && logged.key.startsWith(STEP_PREFIX))
+      insertWith("UPDATE node SET step_sum = step_sum + ?", sumOf([{ version: index, key: logged.key }]));
+    else insertEntry(this.sql, entry, logged);
+  }
+
+  /**
+   * The steps are found by columns that no entry's checksum covers. A node that missed a step would take the logs of another group
+   * for its own, and remove their volumes. So the steps have a checksum of their own.
+   */
+  steps(): readonly Document[] {
+    const upTo = toIndex(Number.MAX_SAFE_INTEGER);
+    const log = this.view(upTo).life(GROUPS_LOG)?.id;
+    const range = { prefix: "", after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
+    const steps = log === undefined ? [] : this.documents({ ...range, log });
+    if (sumOf(steps) === firstValue(this.sql, "SELECT step_sum FROM node")) return steps;
+    throw new StorageError(
+      "damaged-entry",
+      "the steps of splits are not as they were written: replace this node",
+    );
   }
 
   removeDead(rowsMax: number): boolean {
@@ -201,6 +235,14 @@ export class SqliteStorage extends SqliteReads implements Storage {
   deadBytes(upTo: Index): number {
     return readDeadBytes(this.sql, this.view(upTo), readJudged(this.sql).judgedIndex, upTo);
   }
+}
+
+/** The checksum of steps. It is a sum, so that a write can add a step, and a truncation can take it away. */
+function sumOf(steps: readonly Pick<Document, "version" | "key">[]): number {
+  return steps.reduce(
+    (sum, { version, key }) => sum + crc32c(new TextEncoder().encode(`${version} ${key}`)),
+    0,
+  );
 }
 
 /** The hot path, a single new entry, is atomic by itself. */

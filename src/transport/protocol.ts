@@ -218,6 +218,8 @@ export interface RowsQuery {
   /** Stop before the row that exceeds this many bytes of data. Returns at least one row, if there is one. */
   readonly bytesMax: number;
   readonly countMax: number;
+  /** Another member needs a copy of a row. It gets it also while a split is in doubt: its damaged row may keep the doubt from ending. */
+  readonly isRepair?: true;
 }
 
 /** The rows after an index that the new group of the split at a slot needs. */

@@ -1,15 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { encodeLogEntry } from "../../src/log/entry-codec.ts";
 import { CodecError } from "../../src/log/packed.ts";
-import {
-  encodePlan,
-  encodeStep,
-  mayBeStep,
-  NEVER,
-  type Step,
-  splitsIn,
-  stepKey,
-} from "../../src/log/splits.ts";
+import { encodePlan, encodeStep, isStep, NEVER, type Step, splitsIn, stepKey } from "../../src/log/splits.ts";
 import { toSeq } from "../../src/log/types.ts";
 import type { Document } from "../../src/log/view.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -54,11 +46,11 @@ describe("the documents of steps", () => {
 
   it("are told from all other entries", () => {
     const base = { log: toIndex(1), start: toSeq(0), bytes: 0, timestamp: 0, value: plan };
-    const keys = [stepKey(0x8000, "planned"), "c:g:"];
+    const keys = [stepKey(0x8000, "planned"), "c:g:", "g:1"];
     const entries = [
       ...keys.map((key) => ({ kind: "document", key, ...base }) as const),
       madeLog("g:1", 0, 1),
     ];
-    expect(entries.map(encodeLogEntry).map(mayBeStep)).toEqual([true, false, false]);
+    expect(entries.map(encodeLogEntry).map(isStep)).toEqual([true, false, false, false]);
   });
 });

@@ -72,6 +72,22 @@ test("an operator can take the upper half back once all new nodes have lost thei
   expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { kind: "appended", start: 3 } });
 });
 
+test("an operator can take the upper half back if some new nodes have given up, and the others have lost their storage", () => {
+  const fleet = filled();
+  splitWithout(fleet, newNodes);
+  const host = fleet.host("main~8/1");
+  const page = { recoveryTerm: 0, entries: [], upTo: toIndex(0), leader: null, checksum: 0 };
+  host.ask = (...[, , , done]) =>
+    done({ kind: "result", index: toIndex(0), result: { kind: "pulled", ...page, isOver: true } });
+  fleet.until(() => fleet.node("main~8/1").status()?.isRemoved === true);
+  for (const node of newNodes.slice(1)) fleet.wipe(node);
+  fleet.passes = () => true;
+  fleet.until(() => stepOf(fleet) === "in-doubt");
+  fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
+  fleet.until(() => fleet.node("main/1").status()?.cuts?.[0]?.isCancelled === true);
+  expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { kind: "appended", start: 3 } });
+});
+
 test.each([
   ["log", "log = log + 64"],
   ["name", `name = '${otherLow}'`],
@@ -106,16 +122,6 @@ test.each([
   const tails = newNodes.map((node) => fleet.ask(node, described(high)));
   expect(tails).toMatchObject([3, 2, 3].map((tail) => ({ result: { tail } })));
   expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
-});
-
-test("a follower whose step `split` is hidden by a wrong column still knows of the split", () => {
-  const fleet = filled();
-  split(fleet);
-  const { database } = fleet.host("main/2");
-  database.sql.exec("UPDATE entries SET log = log + 64 WHERE key LIKE 'g:%:split'");
-  database.markDurable(database.written);
-  fleet.restart("main/2");
-  expect(fleet.node("main/2").status()?.cuts).toEqual(cuts);
 });
 
 test("a follower whose plan is hidden by a wrong column makes no new node give up", () => {
@@ -226,6 +232,43 @@ describe("a node with a damaged row of a step", () => {
     fleet.until(() => fleet.node("main/1").measures?.repairedRows === 1);
     expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
     expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+  });
+
+  test.each([
+    "UPDATE entries SET name = 'other' WHERE name = '_groups'",
+    "UPDATE entries SET log = log + 64 WHERE name = '_groups'",
+    "UPDATE entries SET log = log + 64 WHERE key LIKE 'g#%:cleared'",
+    "UPDATE entries SET key = 'g#32768:cancelled' WHERE key LIKE 'g#%:cleared'",
+    "UPDATE entries SET removes = 1 WHERE key LIKE 'g#%:split'",
+    "DELETE FROM entries WHERE key LIKE 'g#%:released'",
+  ])("claims no slot and plans no split as the leader, and can hand over, after `%s`", (statement) => {
+    const fleet = filled();
+    split(fleet);
+    fleet.pass(1_000);
+    const { database } = fleet.host("main/1");
+    database.sql.exec(statement);
+    database.markDurable(database.written);
+    fleet.restart("main/1");
+    expect(fleet.node("main/1").replica?.slots).toEqual({ from: 0, until: 0 });
+    expect(fleet.node("main/1").measures?.damagedRows).toBe(1);
+    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "unreadable" });
+    expect(fleet.ask("main/1", { kind: "split" })).not.toMatchObject({ kind: "split" });
+    fleet.ask("main/1", { kind: "transfer", to: 2 });
+    fleet.until(() => fleet.node("main/2").status()?.role === "leader");
+    expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+    expect(fleet.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+  });
+
+  test("is repaired by a peer while the split is in doubt", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3"]);
+    fleet.passes = (...ends) => ends.every((node) => !["main/1", "main/2", ...newNodes].includes(node));
+    fleet.pass(3_000);
+    fleet.ask("main/3", { kind: "recover", lost: [1, 2] });
+    grow(fleet, "main/3", [4, 5]);
+    damage(fleet, "main/3", "planned");
+    fleet.until(() => fleet.node("main/3").measures?.repairedRows === 1);
+    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
   });
 
   test("sets no alarm in the past if it has no peer that could repair it", () => {

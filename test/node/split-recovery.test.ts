@@ -2,12 +2,13 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/log/state.ts";
 import { toSeq } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
+import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
 import { Fleet } from "./fleet.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import {
+  asking,
   batch,
   cuts,
   damage,
@@ -61,6 +62,17 @@ describe("after a forced recovery at a node that knows only the plan", () => {
     fleet.passes = (from, to) => !lost.includes(from) && !lost.includes(to);
     fleet.until(() => stepOf(fleet, "main/3") === undefined);
     expect(fleet.ask("main/3", batch(high, 4))).toMatchObject({ reason: "moved", cuts });
+  });
+
+  test("a read that waits at the end of an upper log ends at once", () => {
+    const fleet = filled();
+    splitWithout(fleet, ["main/3"]);
+    const page = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 100, waitMs: 60_000 } as const;
+    const read = asking({ kind: "page", name: high, ...page }, "local");
+    const answers: Answer[] = [];
+    fleet.node("main/3").request(read, 60_000, true, (answer) => answers.push(answer));
+    recover(fleet, newNodes);
+    expect(answers).toMatchObject([{ reason: "not-leader" }]);
   });
 
   test("the upper half comes back once all new nodes have promised never to be born", () => {

@@ -60,7 +60,7 @@ export function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
 /** Damages the row of a step at a node, which then starts again. */
 export function damage(fleet: Fleet, node: string, step: string): void {
   const { database } = fleet.host(node);
-  database.sql.exec("UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE ?", `g:%:${step}`);
+  database.sql.exec("UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE ?", `g#%:${step}`);
   database.markDurable(database.written);
   fleet.restart(node);
 }

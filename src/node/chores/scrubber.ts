@@ -149,6 +149,12 @@ function describePlace({ name, end }: RowPlace): string {
 
 /** The request for one row. A member that does not know it as committed asks its leader first. */
 function rowAt(index: Index): QueryRequest {
-  const query = { kind: "rows", after: toIndex(index - 1), bytesMax: 1, countMax: 1 } as const;
+  const query = {
+    kind: "rows",
+    after: toIndex(index - 1),
+    bytesMax: 1,
+    countMax: 1,
+    isRepair: true,
+  } as const;
   return { kind: "query", query, consistency: "local", minIndex: index };
 }

@@ -100,8 +100,15 @@ export class Founding {
 
   /** The alarm rang. */
   alarm(): void {
+    // No leader calls. The members that the last one has named may all be lost, and an earlier one may know the way.
+    this.#addSources(this.#origin.members);
     if (this.state === "given-up" && this.upTo > 0) this.#removeRows(null);
     else this.#pull();
+  }
+
+  #addSources(members: Origin["members"]): void {
+    const added = members.filter(({ id }) => !this.#sources.some((source) => source.id === id));
+    this.#sources = [...this.#sources, ...added];
   }
 
   #pull(): void {
@@ -136,8 +143,7 @@ export class Founding {
     if (this.state !== "pulling") return false;
     const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
     // After a cancellation no leader calls any more, and all members that this node knows may be replaced.
-    const added = answer?.voters?.filter(({ id }) => !this.#sources.some((source) => source.id === id));
-    this.#sources = [...this.#sources, ...(added ?? [])];
+    this.#addSources(answer?.voters ?? []);
     this.#strangers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#strangers + 1 : 0;
     // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.

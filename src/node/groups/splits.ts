@@ -1,6 +1,6 @@
 import { ALIASES_LOG, GROUPS_LOG, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../log/slot.ts";
-import { type Cut, mayBeStep, NEVER, type Split, STEP_PREFIX, splitsIn } from "../../log/splits.ts";
+import { type Cut, isStep, NEVER, type Split, splitsIn } from "../../log/splits.ts";
 import { sourceOf } from "../../log/state.ts";
 import type { LogId } from "../../log/types.ts";
 import type { Life } from "../../log/view.ts";
@@ -26,7 +26,7 @@ const inherited = [GROUPS_LOG, TENANTS_LOG, ALIASES_LOG];
  * The splits in a node's log, and so the slots of its group at each index (decision 25). A group that was split off also has the
  * earlier splits of its ancestors. They are kept in memory, because every request needs them.
  *
- * While the row of a step is damaged, the node knows no split and claims no slot. It still takes part in consensus.
+ * While the row of a step is damaged or hidden, the node knows no split and claims no slot. It still takes part in consensus.
  */
 export class Splits {
   readonly #raft: Raft;
@@ -46,20 +46,13 @@ export class Splits {
 
   /** All splits, with their uncommitted steps too. */
   get all(): readonly Split[] {
-    if (this.#known === undefined) this.#known = this.#intact(() => this.#read());
+    if (this.#known === undefined) this.#known = this.#intact(() => splitsIn(this.#storage.steps()));
     return this.#known ?? [];
   }
 
   /** Whether the row of a step is damaged, so that the node does not know its slots. */
   get isDamaged(): boolean {
     return this.all.length === 0 && this.#known === null;
-  }
-
-  #read(): readonly Split[] {
-    const upTo = this.#raft.state.lastIndex;
-    const log = this.#storage.view(upTo).life(GROUPS_LOG)?.id;
-    const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
-    return log === undefined ? [] : splitsIn(this.#storage.documents({ ...range, log }));
   }
 
   /** Called when a damaged row was repaired. */
@@ -69,9 +62,9 @@ export class Splits {
 
   /** Called with each write. */
   written({ truncateFrom, snapshot, append }: Persist): void {
-    const isStep = ({ kind, data }: Entry): boolean => kind === "command" && mayBeStep(data);
+    const hasStep = ({ kind, data }: Entry): boolean => kind === "command" && isStep(data);
     const mayBeLost = truncateFrom !== null && this.#known?.length !== 0;
-    if (mayBeLost || append.some(isStep) || snapshot?.rows.some(isStep)) this.#known = undefined;
+    if (mayBeLost || append.some(hasStep) || snapshot?.rows.some(hasStep)) this.#known = undefined;
   }
 
   /** The slots of the group after the entry at `index`. The slots of a split in doubt are left out. */
@@ -93,9 +86,11 @@ export class Splits {
     return open === null ? this.slotsAt(index) : this.#before(open);
   }
 
-  /** Whether the group's slots may differ between two indexes. */
+  /** Whether the group's slots may differ between two indexes. A forced recovery takes slots away at all indexes of an open split. */
   changeIn(after: Index, upTo: Index): boolean {
-    return this.isDamaged || this.slotsAt(after).until !== this.slotsAt(upTo).until;
+    const isRecovered =
+      this.#raft.state.configurationIndex > after && this.all.some((split) => this.isInDoubt(split, after));
+    return this.isDamaged || isRecovered || this.slotsAt(after).until !== this.slotsAt(upTo).until;
   }
 
   /** The last index that is known to be committed. A node that has started again may know no commit, but a release proves one. */
@@ -197,7 +192,7 @@ export class Splits {
     } as const;
     if (this.all.some((one) => one.at === at && one.steps.cleared !== NEVER))
       return { ...nothing, isOver: true, isCleared: true };
-    // A wrong column can hide the plan, so a node that lacks it proves no end.
+    // A node that lacks the plan proves no end.
     if (split?.at !== at) return { ...nothing, isOver: this.all.some((one) => one.at === at) };
     // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
     if (after === 0 && split.steps.split <= upTo) return { ...nothing, isOver: true };
@@ -257,7 +252,10 @@ export function pageChecksum(after: Index, page: Pick<Pulled, "entries" | "upTo"
  * the log of the subscriptions must reach every group, and their writers begin with a `create`.
  */
 function needsAllSlots(request: Request): boolean {
-  if (request.kind === "query") return !("name" in request.query) && request.query.kind !== "pull";
+  if (request.kind === "query") {
+    const { query } = request;
+    return !("name" in query) && query.kind !== "pull" && !(query.kind === "rows" && query.isRepair);
+  }
   if (request.kind !== "command") return false;
   const { command } = request;
   const isForAll = command.kind === "create" && [SUBSCRIPTIONS_LOG, TENANTS_LOG].includes(command.name);

@@ -105,11 +105,11 @@ export class Splitter {
 
   /**
    * Whether an operator may give the new group up: after a forced recovery, or if all of its nodes say that they have lost their
-   * storage. Such nodes are never born again (`Splits.pulled`), and the old group still has the rows.
+   * storage or have given up. Such nodes are never born (`Splits.pulled`), and the old group still has the rows.
    */
   #isInDoubt(split: Split): boolean {
     const isAsked = split.steps.split !== NEVER && this.#task === this.#taskOf(split);
-    const isWiped = isAsked && this.#count("absent") === split.regions.length;
+    const isWiped = isAsked && this.#count("absent") + this.#count("given-up") === split.regions.length;
     return this.#parts.splits.isInDoubt(split) || isWiped || split.steps.abandoned !== NEVER;
   }
 

@@ -162,7 +162,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a group can be given up while its nodes have their storage",
     file: splitter,
-    original: 'this.#count("absent") === split.regions.length',
+    original: 'this.#count("absent") + this.#count("given-up") === split.regions.length',
     fault: "true",
     seed: 56,
   },

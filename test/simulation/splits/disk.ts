@@ -96,7 +96,7 @@ export class Disk {
     const { sql } = this.#database;
     const query =
       "SELECT idx, data FROM entries WHERE log IS NOT NULL AND idx <= ? AND coalesce(key, '') LIKE ?";
-    const rows = [...sql.exec(query, upTo, random.pick(["g:%", "%"])).raw<[number, ArrayBuffer]>()];
+    const rows = [...sql.exec(query, upTo, random.pick(["g#%", "%"])).raw<[number, ArrayBuffer]>()];
     if (rows.length === 0 || this.durableUnit < this.unit) return;
     const [index, data] = random.pick(rows);
     sql.exec("UPDATE entries SET data = ? WHERE idx = ?", withWrongBit(new Uint8Array(data), random), index);

@@ -1,7 +1,7 @@
 import { Problem } from "../../../src/http/problem.ts";
 import { hasSlot } from "../../../src/log/slot.ts";
 import { createCommand } from "../../../src/log/state.ts";
-import { membersOf } from "../../../src/raft/configuration.ts";
+import { isMember, membersOf } from "../../../src/raft/configuration.ts";
 import type { Found } from "../../../src/routing/groups.ts";
 import type { PageQuery, QueryResult } from "../../../src/transport/protocol.ts";
 import { require } from "../checks/finding.ts";
@@ -54,8 +54,16 @@ export class Finale {
     const end = world.scheduler.now + patience * world.timeoutMs;
     for (let left = await obstacle(); left !== null; left = await obstacle()) {
       require(world.scheduler.now < end, aim, () => String(left));
+      if (!world.plan.options.checkQuorum && world.healed) this.#restartFormerLeaders();
       await world.sleep(world.timeoutMs);
     }
+  }
+
+  /** Without CheckQuorum, a leader that was removed while it was away never steps down. Only simulated nodes run without it. */
+  #restartFormerLeaders(): void {
+    for (const { group, configuration } of this.#ground.network.oracle.ledgers)
+      for (const leader of this.#operator.leadersOf(group))
+        if (!isMember(configuration, leader.id) && !leader.status?.asleep) leader.crash(0);
   }
 
   async #unserved(): Promise<string | null> {

@@ -93,7 +93,7 @@ export class Ledger {
   slots(index = this.last): Slots {
     if (this.step(this.from, "cancelled", index) !== null) return { from: this.from, until: this.from };
     const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
-    const cuts = keys.filter((key) => key.endsWith(":split")).map((key) => Number(key.split(":")[1]));
+    const cuts = keys.filter((key) => key.endsWith(":split")).map((key) => Number(key.split(/[#:]/)[1]));
     const own = cuts.filter((at) => at > this.from && this.step(at, "cancelled", index) === null);
     return { from: this.from, until: Math.min(this.#first.until, ...own) };
   }
@@ -103,7 +103,7 @@ export class Ledger {
     const { from, until } = this.slots(index);
     if (this.configuration.recoveryTerm === 0) return { from, until };
     const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
-    const planned = keys.map((key) => Number(key.split(":")[1]));
+    const planned = keys.map((key) => Number(key.split(/[#:]/)[1]));
     const open = planned.filter((at) => at > from && this.step(at, "cancelled", index) === null);
     return { from, until: Math.min(until, ...open) };
   }

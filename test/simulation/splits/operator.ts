@@ -1,6 +1,7 @@
 import { groupNameAt } from "../../../src/log/slot.ts";
 import {
   bootstrapIdentity,
+  type Configuration,
   type Identity,
   isJoint,
   isMember,
@@ -203,7 +204,13 @@ export class Operator {
       const lacksMajority = (ids: readonly NodeId[]): boolean =>
         ids.length > 0 && ids.filter(isDead).length >= ids.length / 2;
       // During a change of members, the old voters need a majority too.
-      const isStuck = [configuration.voters, configuration.outgoing].some(lacksMajority);
+      const cannotElect = ({ voters, outgoing }: Configuration): boolean =>
+        [voters, outgoing].some(lacksMajority);
+      // A change that is not committed counts at the nodes that hold it.
+      const held = this.leadersOf(group).length > 0 ? [] : this.#survivors(ledger, true);
+      const isStuck = [configuration, ...held.flatMap(({ status }) => status?.configuration ?? [])].some(
+        cannotElect,
+      );
       const first = configuration.voters.find(isDead);
       if (first === undefined && !isStuck) continue;
       const [survivor = this.#survivors(ledger, true)[0]] = this.#survivors(ledger);

@@ -268,7 +268,7 @@ export class Oracle {
 
   #stepped(ledger: Ledger, key: string): void {
     const { marks } = this.#world;
-    const [, slot, step] = key.split(":");
+    const [, slot, step] = key.split(/[#:]/);
     const at = Number(slot);
     const group = groupNameAt("main", at);
     const heir = this.#ledgers.get(group);

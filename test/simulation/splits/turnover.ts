@@ -92,13 +92,15 @@ export class Turnover {
   }
 
   /** Whether a new Worker gets from the first nodes to the leader. Nothing helps a group whose last pointer is gone. */
-  #isFoundWithout(gone: Machine, { group, regions, configuration }: Ledger): boolean {
+  #isFoundWithout(gone: Machine, { group, regions, configuration, configurationIndex }: Ledger): boolean {
     const known = new Set(regions.map((_, place) => place + 1));
     for (const id of known) {
       const one = this.#network.machine(group, id);
       if (one === gone || one.isLost || one.status?.phase !== "started") continue;
       for (const member of votersOf(one.status.configuration)) known.add(member);
-      if (one.status.role === "leader" && configuration.voters.includes(id)) return true;
+      // A leader that is away may have missed the last changes.
+      const leads = one.status.role === "leader" && one.status.configurationIndex >= configurationIndex;
+      if (leads && configuration.voters.includes(id)) return true;
     }
     return false;
   }

@@ -317,6 +317,10 @@ export class Disk implements Storage {
     return this.#inner.batchEntries(range);
   }
 
+  steps(): readonly Document[] {
+    return this.#inner.steps();
+  }
+
   hasVolumes(): boolean {
     return this.#inner.hasVolumes();
   }
