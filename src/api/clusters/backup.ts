@@ -61,7 +61,7 @@ export const backupCluster = route({
  * The time of the cluster's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
  * give this time, because compaction may remove it. So the first backup creates a log that is never deleted, and all replicas
  * keep the time of that log's creation. The log is in the first group, so that the heads of all groups have the same time.
- * Returns 0 if there is no room for that log: it must be possible to back up a full cluster before trimming it.
+ * Returns 0 if even the reserve has no room for that log: it must be possible to back up a full cluster before trimming it.
  */
 async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
   try {
