@@ -209,7 +209,7 @@ export const clusterProblems = {
     status: 409,
     title: "The node does not know a split of its group",
     description:
-      "The group has split, and the node's log ends before that. Alone, it would take the new group's logs for its own, and remove their records from the archive. Use another survivor. If there is none, restore a backup into a new cluster. Nothing happened.",
+      "The group has split, and the node's log ends before that, or gives the new group up. Alone, it would take the new group's logs for its own, and remove their records from the archive. Use another survivor. If there is none, restore a backup into a new cluster. Nothing happened.",
   },
   "recovery-not-member": {
     status: 409,

@@ -81,7 +81,10 @@ export function splitsIn(documents: readonly Document[]): readonly Split[] {
     const [at, fields] = [Number(slot), unpack(value)];
     const before = splits.get(at) ?? planOf(at, fields);
     const leader = step === "split" ? toNatural(fields[0]) : before.leader;
-    splits.set(at, { ...before, leader, timestamp, steps: { ...before.steps, [step]: version } });
+    const steps = { ...before.steps, [step]: version };
+    // A release proves the step `split`, even if this node's copy came without that row.
+    if (steps.released < steps.split) steps.split = steps.released;
+    splits.set(at, { ...before, leader, timestamp, steps });
   }
   return [...splits.values()];
 }

@@ -227,11 +227,15 @@ export class Node {
       };
       answer({ kind: "found", state, upTo, ...born });
     };
-    // Signs and added members are set up without an origin.
-    const isLater = this.#member !== null && this.#boot?.identity.origin === undefined;
+    // Signs and added members are set up without an origin. A survivor's plan may also be one that was never committed: between two
+    // recoveries, the old group commits only one plan for a slot, and that is the plan of a node that was born.
+    const own = this.#boot?.identity.origin;
+    const isOfGroup =
+      this.#member !== null &&
+      (own === undefined || own.recoveryTerm === request.identity.origin?.recoveryTerm);
     const isWiped = this.#boot === null && request.isSplit;
     // A node of another plan has no rows of this one. It may have lost them, and then have got a late call of that plan.
-    if (isWiped || (!isLater && !this.prepare(request.identity)))
+    if (isWiped || (!isOfGroup && !this.prepare(request.identity)))
       answer({ kind: "found", state: "absent", upTo: 0 });
     else if (this.#founding === null) report();
     else this.#founding.called(request, waitMs, report);

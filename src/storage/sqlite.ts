@@ -149,7 +149,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
   steps(): readonly Document[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);
     const log = this.view(upTo).life(GROUPS_LOG)?.id;
-    const range = { prefix: "", after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
+    const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
     const steps = log === undefined ? [] : this.documents({ ...range, log });
     if (sumOf(steps) === firstValue(this.sql, "SELECT step_sum FROM node")) return steps;
     throw new StorageError(

@@ -218,7 +218,7 @@ export interface RowsQuery {
   /** Stop before the row that exceeds this many bytes of data. Returns at least one row, if there is one. */
   readonly bytesMax: number;
   readonly countMax: number;
-  /** Another member needs a copy of a row. It gets it also while a split is in doubt: its damaged row may keep the doubt from ending. */
+  /** Another member needs a copy of a row. It gets it also from a node that does not know its slots. */
   readonly isRepair?: true;
 }
 

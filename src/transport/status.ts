@@ -34,8 +34,8 @@ export interface Status {
   readonly counters: Counters;
   /** The committed splits that the node knows. Absent: none. */
   readonly cuts?: readonly Cut[];
-  /** The first slots of all splits in the node's log, at any step, committed or not. Absent: none. */
-  readonly plans?: readonly number[];
+  /** All splits in the node's log, at any step, committed or not. Absent: none. */
+  readonly plans?: readonly Plan[];
   /** A member has told the node that it was removed, or given up. Its own configuration may not show that. Or a new group's node will never be born. */
   readonly isRemoved?: true;
   /** The members of the group that has given this node up, if its leader has named them. */
@@ -46,6 +46,14 @@ export interface Status {
   readonly overload?: Overload;
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
+}
+
+/** A split in a node's log. */
+export interface Plan {
+  /** The first slot of the new group. */
+  readonly at: number;
+  /** The log gives the split up, but that step may never have been committed. A forced recovery at this node would commit it. */
+  readonly isUnsure: boolean;
 }
 
 /** A split that is under way. */

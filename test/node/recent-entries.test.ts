@@ -70,6 +70,7 @@ it.each([
     configuration: storage.configuration.bind(storage),
     term: storage.term.bind(storage),
     rows: storage.rows.bind(storage),
+    steps: storage.steps.bind(storage),
     entries: (...range: Parameters<Storage["entries"]>) => {
       reads += 1;
       return storage.entries(...range);

@@ -6,6 +6,7 @@ import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
 import {
+  asking,
   batch,
   cuts,
   damage,
@@ -257,6 +258,46 @@ describe("a node with a damaged row of a step", () => {
     fleet.until(() => fleet.node("main/2").status()?.role === "leader");
     expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
     expect(fleet.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+  });
+
+  test.each(["log = log + 64", "name = 'other'"])(
+    "writes no step after `%s` for the log of the steps, while it leads",
+    (change) => {
+      const fleet = filled();
+      split(fleet);
+      fleet.pass(1_000);
+      fleet.host("main/1").database.sql.exec(`UPDATE entries SET ${change} WHERE name = '_groups'`);
+      expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "failure" });
+      fleet.pass(1_000);
+      expect(fleet.node("main/2").status()).toMatchObject({ cuts, plans: [{ at: 0x8000 }] });
+    },
+  );
+
+  test("gives no rows to a new node or an added member, because they could not tell that a step is missing", () => {
+    const fleet = filled();
+    split(fleet);
+    fleet.pass(1_000);
+    fleet.passes = (_, to) => !to.startsWith("main~4");
+    fleet.ask("main/1", { kind: "split" });
+    fleet.pass(100);
+    for (const node of ["main/1", "main/2"])
+      fleet.host(node).database.sql.exec("DELETE FROM entries WHERE key = 'g#32768:cleared'");
+    const pull = { kind: "pull", at: 0x4000, after: toIndex(0), bytesMax: 1_000 } as const;
+    expect(fleet.ask("main/2", asking(pull))).toMatchObject({ reason: "unreadable" });
+    expect(() => grow(fleet, "main/1", [4])).toThrow();
+    expect(fleet.node("main/4").status()?.lastIndex).toBe(0);
+  });
+
+  test("gives a peer the copy of another step, so that the two repair each other", () => {
+    const fleet = filled();
+    split(fleet);
+    fleet.pass(1_000);
+    fleet.wipe("main/3");
+    damage(fleet, "main/1", "released");
+    damage(fleet, "main/2", "cleared");
+    fleet.ask("main/1", described(low));
+    fleet.until(() => ["main/1", "main/2"].every((node) => fleet.node(node).measures?.repairedRows === 1));
+    expect(fleet.ask("main/2", described(low))).toMatchObject({ result: { tail: 3 } });
   });
 
   test("is repaired by a peer while the split is in doubt", () => {

@@ -3,31 +3,24 @@ import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Request } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
-import { answersOf } from "../node/fake-host.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
 import { described, newNodes } from "../node/splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { FleetNodes } from "./fleet-nodes.ts";
-import { api, beginScene, dataOf, high, low, nodes, recover, useIsolate } from "./split-scene.ts";
-
-const members = "/v1/clusters/main/members";
-
-async function change(add: number, remove: readonly number[] = []): Promise<void> {
-  const body = { add: Array.from({ length: add }, () => ({ region: "eeur" })), remove };
-  expect((await api.sendJson("POST", members, body)).status).toBe(202);
-  nodes.fleet.pass(3_000);
-}
-
-/** The nodes `lost` go away, and the node `id` goes on alone. */
-async function recoverAt(id: number, lost: readonly number[]): Promise<void> {
-  for (const other of lost) nodes.down.add(`main/${other}`);
-  nodes.down.delete(`main/${id}`);
-  nodes.fleet.ask(`main/${id}`, { kind: "read-index" });
-  nodes.fleet.pass(3_000);
-  const answer = await api.sendJson("POST", `${members}/${id}/recover`, { lost, accept_data_loss: true });
-  expect(answer.status).toBe(200);
-}
+import {
+  api,
+  beginScene,
+  change,
+  dataOf,
+  high,
+  low,
+  members,
+  nodes,
+  recover,
+  recoverAt,
+  useIsolate,
+} from "./split-scene.ts";
 
 const hasStopped = (id: number): boolean => nodes.fleet.node(`main/${id}`).status()?.isRemoved === true;
 
@@ -142,45 +135,6 @@ test.each(["stopped nodes", "signs"])(
   },
 );
 
-test("a stopped node that knows a split still keeps a node that has missed it from being recovered", async () => {
-  await change(1, [1]);
-  nodes.fleet.until(() => nodes.fleet.ask("main/2", { kind: "split" }).kind === "split");
-  nodes.fleet.pass(5_000);
-  await recoverAt(4, [2, 3]);
-  nodes.down.clear();
-  nodes.fleet.pass(5_000);
-  nodes.fleet.wipe("main/4");
-  const body = { lost: [2, 3, 4], accept_data_loss: true, accept_unknown_splits: true };
-  const answer = await nodes.isolate().sendJson("POST", `${members}/1/recover`, body);
-  expect(answer.json.type).toBe("/problems/recovery-misses-split");
-});
-
-test("a node is no survivor if another one knows that both were given up", async () => {
-  await recoverAt(3, [1, 2]);
-  nodes.down.delete("main/2");
-  nodes.fleet.until(() => nodes.fleet.node("main/2").status()?.successors !== undefined);
-  nodes.down.add("main/3").delete("main/1");
-  const body = { lost: [2, 3], accept_data_loss: true };
-  const answer = await nodes.isolate().sendJson("POST", `${members}/1/recover`, body);
-  expect(answer.json.type).toBe("/problems/recovery-not-member");
-});
-
-test("a former survivor is no survivor again if a stopped node knows that it was replaced", async () => {
-  await recoverAt(3, [1, 2]);
-  await change(2);
-  nodes.down.clear();
-  nodes.down.add("main/3");
-  nodes.fleet.ask("main/4", { kind: "read-index" });
-  nodes.fleet.pass(3_000);
-  useIsolate();
-  await api.send("GET", "/v1/clusters/main");
-  await change(1, [3]);
-  nodes.down.add("main/4").add("main/5").add("main/6").delete("main/3");
-  const body = { lost: [4, 5], accept_data_loss: true };
-  const answer = await nodes.isolate().sendJson("POST", `${members}/3/recover`, body);
-  expect(answer.json.type).toBe("/problems/recovery-not-member");
-});
-
 test("a stopped node tells a new group of no cancellation, because the later recovery may have kept that group", async () => {
   nodes.beginSplit();
   for (const node of newNodes) nodes.down.add(node);
@@ -280,26 +234,4 @@ test("a silent survivor that returns removes none of the old nodes' volumes, so 
   expect((await send("/1/recover", body)).status).toBe(200);
   own.fleet.pass(3_000);
   expect((await own.isolate().read(low)).json.records).toHaveLength(6);
-});
-
-test("a node with a cancellation that was never committed is no survivor once the new group serves", async () => {
-  const { fleet } = nodes;
-  for (const node of newNodes) nodes.down.add(node);
-  fleet.ask("main/1", { kind: "split" });
-  fleet.pass(100);
-  nodes.down.add("main/1");
-  answersOf(fleet.node("main/1"), { kind: "split", cancel: { at: 0x8000, acceptsLoss: false } });
-  fleet.pass(3_000);
-  useIsolate();
-  await api.read(low);
-  for (const node of newNodes) nodes.down.delete(node);
-  await change(1, [1]);
-  fleet.until(() => nodes.stepAt("main/2") === undefined);
-  expect((await api.appendRecords(high, { data: "kept" })).status).toBe(200);
-  fleet.passes = () => false;
-  nodes.down.add("main/2").add("main/4").delete("main/1");
-  const body = { lost: [2, 3], accept_data_loss: true, accept_unknown_splits: true };
-  expect((await api.sendJson("POST", `${members}/1/recover`, body)).json.type).toBe(
-    "/problems/recovery-misses-split",
-  );
 });

@@ -1,4 +1,4 @@
-import { vi } from "vitest";
+import { expect, vi } from "vitest";
 import type { Harness } from "../api/harness.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
@@ -44,3 +44,22 @@ export const recover = (group = "0") =>
     lost: [1, 2],
     accept_data_loss: true,
   });
+
+export const members = "/v1/clusters/main/members";
+
+/** Adds and removes members of the first group. */
+export async function change(add: number, remove: readonly number[] = []): Promise<void> {
+  const body = { add: Array.from({ length: add }, () => ({ region: "eeur" })), remove };
+  expect((await api.sendJson("POST", members, body)).status).toBe(202);
+  nodes.fleet.pass(3_000);
+}
+
+/** The nodes `lost` go away, and the node `id` goes on alone. */
+export async function recoverAt(id: number, lost: readonly number[]): Promise<void> {
+  for (const other of lost) nodes.down.add(`main/${other}`);
+  nodes.down.delete(`main/${id}`);
+  nodes.fleet.ask(`main/${id}`, { kind: "read-index" });
+  nodes.fleet.pass(3_000);
+  const answer = await api.sendJson("POST", `${members}/${id}/recover`, { lost, accept_data_loss: true });
+  expect(answer.status).toBe(200);
+}

@@ -33,7 +33,7 @@ const recoveryInput = z
       .boolean()
       .default(false)
       .describe(
-        "Needed for a node that is not a member. If its group has split since it was one, it takes the new group's logs for its own, and may remove their records from the archive.",
+        "Needed for a node that is not a member. If its group has split since it was one, it takes the new group's logs for its own, and may remove their records from the archive. Also needed for a member that would give up a group which the Worker or another node knows.",
       ),
   })
   .openapi("RecoveryInput", { example: { lost: [2, 3], accept_data_loss: true } });
@@ -80,8 +80,12 @@ export const recoverMember = route({
     const at = await reachGroup(await visit(), query.group);
     const { survivor, seen } = await findNode(at, params.id);
     await findBorn(at, seen);
-    assertKnowsSplits(at, survivor, seen);
-    if (!body.accept_unknown_splits) assertMember(survivor, seen);
+    const isPresent = isStillMember(survivor, seen);
+    assertKnowsSplits(at, survivor, seen, isPresent && body.accept_unknown_splits);
+    if (!isPresent && !body.accept_unknown_splits) {
+      const detail = `Node ${params.id} was removed or given up, or has not caught up since it was added. So it may have missed a split. Choose a member.`;
+      throw new Problem("recovery-not-member", detail);
+    }
     const node = { cluster: at.cluster.name, id: params.id, region: survivor.identity.region };
     const guests = await guestsElsewhere(at);
     const answer = await api.router.recover(at.call, at.cluster, node, body.lost);
@@ -131,31 +135,42 @@ async function findNode(
 /**
  * Throws if this isolate or another node knows of a split whose plan the survivor lacks. The survivor would serve the new group's
  * slots, and could remove its volumes. The plan is enough: with it, the survivor asks the new nodes (decision 25).
+ *
+ * It also throws if the survivor would cancel that split. But the cancellation may be real, and the others may have missed it. So with
+ * `mayCancel` the operator decides.
  */
-function assertKnowsSplits({ api, cluster }: Visit, { identity, plans = [] }: Status, seen: Survey): void {
+function assertKnowsSplits(
+  { api, cluster }: Visit,
+  { identity, plans = [] }: Status,
+  seen: Survey,
+  mayCancel: boolean,
+): void {
   // The group's slots end where the next group begins. If a split made that border, it is in this group's log.
   const next = api.roster.groups(cluster)?.find(({ name }) => firstSlotOf(name) > firstSlotOf(cluster.name));
   const founded = seen.statuses.flatMap(({ split }) => (split?.step === "founding" ? split.at : []));
   const borders = next?.isSplitOff ? [firstSlotOf(next.name), ...founded] : founded;
-  const missed = borders.find((slot) => !plans.includes(slot));
-  if (missed === undefined) return;
-  const detail = `Node ${identity.id} does not know that group ${groupIdAt(missed)} has split off. Choose a node with a newer log.`;
-  throw new Problem("recovery-misses-split", detail);
+  for (const slot of borders) {
+    const [plan, group] = [plans.find(({ at }) => at === slot), groupIdAt(slot)];
+    if (plan !== undefined && (!plan.isUnsure || mayCancel)) continue;
+    const detail =
+      plan === undefined
+        ? `Node ${identity.id} does not know that group ${group} has split off. Choose a node with a newer log.`
+        : `Node ${identity.id} would give group ${group} up, which may serve. Choose a node with a newer log. If that group has never started, or you have given it up, recover at a member and accept unknown splits.`;
+    throw new Problem("recovery-misses-split", detail);
+  }
 }
 
 /**
- * Throws if the survivor or another node knows that the survivor is not a member. A split waits only until the members hold its
+ * Whether no node that answers knows that the survivor is not a member. A split waits only until the members hold its
  * plan. The Worker can't look for a new group instead: the call would create its objects, maybe in the wrong regions.
  */
-function assertMember(survivor: Status, seen: Survey): void {
+function isStillMember(survivor: Status, seen: Survey): boolean {
   const { identity, configuration, isRemoved } = survivor;
   const { id } = identity;
   const answers = [...seen.found.values()].filter((answer) => typeof answer !== "string");
   const isLeftOut = answers.some(({ successors }) => successors && leavesOut(successors, survivor));
   const isListed = isMember(configuration, id) && isMember(seen.configuration ?? configuration, id);
-  if (isListed && !isRemoved && !isLeftOut) return;
-  const detail = `Node ${id} was removed or given up, or has not caught up since it was added. So it may have missed a split. Choose a member.`;
-  throw new Problem("recovery-not-member", detail);
+  return isListed && !isRemoved && !isLeftOut;
 }
 
 /** Whether the members of a recovered group show that a node was given up or removed, and not just added after them. */

@@ -194,7 +194,7 @@ export const recover = command({
     confirm: option("--confirm <CLUSTER>", "the cluster's name, instead of typing it"),
     acceptUnknownSplits: option(
       "--accept-unknown-splits",
-      "even if the node was removed; if it has missed a split, the new group loses its archive",
+      "even if the node was removed, or would give up a new group; that group can lose its logs",
     ),
     group: groupOption,
   },

@@ -11,7 +11,8 @@ import type { Persist } from "../../raft/ready.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
 import type { Intact, Storage } from "../../storage/contract.ts";
 import { toLogEntry } from "../../storage/row.ts";
-import type { Pulled, PullQuery, Request } from "../../transport/protocol.ts";
+import type { Pulled, PullQuery, Query, Request } from "../../transport/protocol.ts";
+import type { Plan } from "../../transport/status.ts";
 
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
@@ -53,6 +54,12 @@ export class Splits {
   /** Whether the row of a step is damaged, so that the node does not know its slots. */
   get isDamaged(): boolean {
     return this.all.length === 0 && this.#known === null;
+  }
+
+  /** Looks for damage since the steps were read. It must not spread: call this before a step is written or copied. False: damaged. */
+  check(): boolean {
+    if (!this.isDamaged && this.#intact(() => this.#storage.steps()) === null) this.#known = null;
+    return !this.isDamaged;
   }
 
   /** Called when a damaged row was repaired. */
@@ -101,12 +108,13 @@ export class Splits {
     return index;
   }
 
-  /** The slots of the splits that a forced recovery here would respect. It would commit a cancellation that the group may never have made. */
-  get plans(): readonly number[] {
+  /** All splits in the log, for the guard of a forced recovery. */
+  get plans(): readonly Plan[] {
     const { committedTo } = this;
-    const isUnsure = ({ steps }: Split): boolean =>
-      steps.cancelled !== NEVER && steps.cancelled > committedTo && steps.abandoned === NEVER;
-    return this.all.filter((split) => !isUnsure(split)).map(({ at }) => at);
+    return this.all.map(({ at, steps }) => {
+      const end = Math.min(steps.abandoned, steps.cancelled);
+      return { at, isUnsure: end !== NEVER && end > committedTo };
+    });
   }
 
   /** What Workers learn of the splits. Only committed steps count. */
@@ -159,6 +167,7 @@ export class Splits {
    * doubt, no group is known for its slots. Then the request fails as in a group without a leader.
    */
   refusal(request: Request, index: Index): "moved" | "not-leader" | "unreadable" | null {
+    if (request.kind === "query" && isForRepair(request.query)) return null;
     if (this.isDamaged) return "unreadable";
     const slots = request.kind === "commands" && request.isRepair ? this.keptAt(index) : this.slotsAt(index);
     if (isWhole(slots)) return null;
@@ -252,15 +261,15 @@ export function pageChecksum(after: Index, page: Pick<Pulled, "entries" | "upTo"
  * the log of the subscriptions must reach every group, and their writers begin with a `create`.
  */
 function needsAllSlots(request: Request): boolean {
-  if (request.kind === "query") {
-    const { query } = request;
-    return !("name" in query) && query.kind !== "pull" && !(query.kind === "rows" && query.isRepair);
-  }
+  if (request.kind === "query") return !("name" in request.query) && request.query.kind !== "pull";
   if (request.kind !== "command") return false;
   const { command } = request;
   const isForAll = command.kind === "create" && [SUBSCRIPTIONS_LOG, TENANTS_LOG].includes(command.name);
   return isForAll || sourceOf(command) !== undefined;
 }
+
+/** Whether a query asks for the copy of a damaged row. It needs no slots, and the asker may be the node that must tell them. */
+export const isForRepair = (query: Query): boolean => query.kind === "rows" && query.isRepair === true;
 
 /** Whether a request names a slot outside of `slots`. */
 export function isForeign(request: Request, slots: Slots): boolean {

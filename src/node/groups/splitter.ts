@@ -352,7 +352,8 @@ export class Splitter {
 
   /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */
   #carryOut(command: Command): boolean {
-    const { raft, storage, host, propose } = this.#parts;
+    const { raft, storage, splits, host, propose } = this.#parts;
+    if (!splits.check()) return false;
     const decision = decide(command, storage.view(raft.state.lastIndex), host.now());
     return decision.kind === "answer" || propose(decision.entry);
   }

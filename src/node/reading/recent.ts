@@ -15,12 +15,12 @@ const unsentBytesMax = 4_194_304;
  * bytes, however long the log is. Older entries are read from storage.
  */
 export class RecentEntries implements LogReader {
-  readonly #storage: LogReader;
+  readonly #storage: LogReader & Pick<Storage, "steps">;
   readonly #intact: Intact;
   #entries: Entry[] = [];
   #bytes = 0;
 
-  constructor(storage: LogReader, intact: Intact) {
+  constructor(storage: LogReader & Pick<Storage, "steps">, intact: Intact) {
     this.#storage = storage;
     this.#intact = intact;
   }
@@ -66,7 +66,11 @@ export class RecentEntries implements LogReader {
   }
 
   rows(from: Index, to: Index, limit: number, countMax: number): readonly Entry[] | null {
-    return this.#intact(() => this.#storage.rows(from, to, limit, countMax));
+    return this.#intact(() => {
+      // The receiver of a snapshot can't tell that a step is missing.
+      this.#storage.steps();
+      return this.#storage.rows(from, to, limit, countMax);
+    });
   }
 
   configuration(upTo: Index): Entry | null {

@@ -8,7 +8,7 @@ import type { Pace } from "../../transport/pace.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../transport/protocol.ts";
 import type { PartCache, PartsReader } from "../archive/part-cache.ts";
 import { type PartsMissing, Reading } from "../archive/reading.ts";
-import type { Splits } from "../groups/splits.ts";
+import { isForRepair, type Splits } from "../groups/splits.ts";
 import type { NodeParts } from "../host.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
@@ -83,7 +83,8 @@ export class Replica {
    * fails only this query. If parts are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
-    if (this.#splits.isDamaged) return null;
+    if (query.kind === "pull" && query.bytesMax > 0) this.#splits.check();
+    if (this.#splits.isDamaged && !isForRepair(query)) return null;
     return this.#intact(() => {
       if (query.kind === "pull") return this.#splits.pulled(query, upTo);
       const slots = query.kind === "archived" ? this.#splits.keptAt(upTo) : this.#splits.slotsAt(upTo);
