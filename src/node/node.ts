@@ -90,10 +90,10 @@ export class Node {
    * removed them. And its mark hides no later one.
    */
   membersAfter(known: ConfigurationMark): Members | null {
-    const state = this.#member?.raft.state;
-    if (state === undefined) return null;
     const successors = this.#successors;
     if (successors !== null) return compareMarks(markOfMembers(successors), known) > 0 ? successors : null;
+    const state = this.#member?.raft.state;
+    if (state === undefined) return null;
     const { configuration } = state;
     const { recoveryTerm, index: configurationIndex } = lowestMark(state);
     if (compareMarks({ recoveryTerm, index: configurationIndex }, known) <= 0) return null;
@@ -197,21 +197,26 @@ export class Node {
   #dismiss({ successors }: DismissRequest, answer: (answer: Answer) => void): void {
     this.start();
     const member = this.#member;
-    if (member === null) {
-      // A node that still pulls may be born later. Any other one never takes part.
-      answer(this.#founding?.state === "pulling" ? notLeader : noSuchCluster);
-      return;
+    if (member !== null)
+      member.dismiss(successors.recoveryTerm, () => {
+        this.#noteSuccessors(successors);
+        answer({ kind: "dismissed", nextId: member.raft.state.configuration.nextId });
+      });
+    // A node that still pulls may be born later.
+    else if (this.#founding?.state === "pulling") answer(notLeader);
+    else {
+      // This node never takes part. But it may be the only one of its group that Workers and the old group can reach.
+      this.#noteSuccessors(successors);
+      answer(noSuchCluster);
     }
-    member.dismiss(successors.recoveryTerm, () => {
-      const { configuration } = member.raft.state;
-      const known = this.#successors;
-      const isNews = known === null || compareMarks(markOfMembers(successors), markOfMembers(known)) > 0;
-      if (this.#boot !== null && isNews && this.#isSucceededBy(successors)) {
-        this.#host.storage.setSuccessors(successors);
-        this.#boot = { ...this.#boot, successors };
-      }
-      answer({ kind: "dismissed", nextId: configuration.nextId });
-    });
+  }
+
+  #noteSuccessors(successors: Members): void {
+    const known = this.#successors;
+    const isNews = known === null || compareMarks(markOfMembers(successors), markOfMembers(known)) > 0;
+    if (this.#boot === null || !isNews || !this.#isSucceededBy(successors)) return;
+    this.#host.storage.setSuccessors(successors);
+    this.#boot = { ...this.#boot, successors };
   }
 
   /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not born again. */
@@ -225,7 +230,8 @@ export class Node {
         hasCommitted: !member.splits.isDamaged && member.raft.state.commitIndex > member.splits.bornAt,
         cuts: member.splits.cuts,
       };
-      answer({ kind: "found", state, upTo, ...born });
+      const members = this.#successors?.members.map(({ id }) => id);
+      answer({ kind: "found", state, upTo, ...born, ...(members && { members }) });
     };
     // Signs and added members are set up without an origin. A survivor's plan may also be one that was never committed: between two
     // recoveries, the old group commits only one plan for a slot, and that is the plan of a node that was born.
@@ -271,9 +277,9 @@ export class Node {
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
     const successors = this.#successors;
-    if (status && successors) return { ...status, successors };
     const hasGivenUp = this.#founding !== null && this.#founding.state !== "pulling";
-    return status && hasGivenUp ? { ...status, isRemoved: true } : status;
+    if (status === null || (successors === null && !hasGivenUp)) return status;
+    return { ...status, ...(successors && { successors }), ...(hasGivenUp && { isRemoved: true }) };
   }
 }
 

@@ -29,7 +29,7 @@ import { bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
-import { orElse, type Survey, search, survey } from "./survey.ts";
+import { nodesSeenBy, orElse, type Survey, search, survey, tryWitness } from "./survey.ts";
 import { LeaderHints, type Roster, SilentNodes, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
@@ -180,7 +180,7 @@ export class Router {
 
   /**
    * Asks the members of a group for their status, as `survey` does, and learns newer members. If they have no leader and one is
-   * empty, it searches the group.
+   * empty, it searches the group. If no node of a group that was split off has started, it takes up to half as long again.
    */
   async survey(
     call: Call,
@@ -194,7 +194,12 @@ export class Router {
       heard?.(status);
       this.#learnFrom(cluster, status);
     };
-    const seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, learn);
+    let seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, learn);
+    // A new group whose first nodes are lost or unborn may have a later member. An operator who does not see it gives the group up.
+    if (cluster.isSplitOff && !seen.statuses.some(({ phase }) => phase === "started")) {
+      const later = nodesSeenBy(await tryWitness(call.nodes, cluster, null, timeoutMs / 4), cluster);
+      if (later.length > cluster.members.length) seen = await survey(call.nodes, later, timeoutMs / 4, learn);
+    }
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
     // The nodes of a group that is only planned must be empty.
     if (cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name))

@@ -170,6 +170,11 @@ export class Roster {
     return { ...group, groups: this.groups(group)?.[0]?.groups ?? group.groups };
   }
 
+  /** The last recovery before the newest known plan for a slot. */
+  planTerm({ name }: Cluster, at: number): number {
+    return this.#cuts.get(groupNameAt(clusterNameOf(name), at))?.recoveryTerm ?? 0;
+  }
+
   /** Whether a node still counts a split that was cancelled. */
   isOutdated({ name }: Cluster, cuts: readonly Cut[] = []): boolean {
     const first = clusterNameOf(name);

@@ -307,7 +307,7 @@ export interface FoundAnswer {
   readonly state: "pulling" | "born" | "given-up" | "absent";
   /** While it pulls: it has the rows up to this index. */
   readonly upTo: number;
-  /** Once it is born: the members of its committed configuration. */
+  /** The members of the recovered group that has given it up. Else, once it is born, those of its committed configuration. */
   readonly members?: readonly NodeId[];
   /** Once it is born: whether it knows of a commit in its own group. */
   readonly hasCommitted?: boolean;

@@ -52,6 +52,8 @@ export interface Status {
 export interface Plan {
   /** The first slot of the new group. */
   readonly at: number;
+  /** The last recovery before the plan. After a recovery, a group can plan the same slot again. */
+  readonly recoveryTerm: number;
   /** The log gives the split up, but that step may never have been committed. A forced recovery at this node would commit it. */
   readonly isUnsure: boolean;
 }

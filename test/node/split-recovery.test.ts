@@ -124,8 +124,17 @@ describe("after a forced recovery at a node that knows only the plan", () => {
       goOnAlone();
       grow(fleet, "main~8/1", [4, 5]);
       fleet.wipe("main~8/1");
-      recover(fleet, []);
+      recover(fleet, ["main~8/4", "main~8/5"]);
       expectDoubt([]);
+    });
+
+    test("the split completes once the members that it has added tell the unborn nodes of themselves", () => {
+      goOnAlone();
+      grow(fleet, "main~8/1", [4, 5]);
+      fleet.wipe("main~8/1");
+      recover(fleet, []);
+      fleet.until(() => stepOf(fleet, "main/3") === undefined);
+      expect(fleet.ask("main/3", batch(high, 4))).toMatchObject({ reason: "moved" });
     });
 
     test("the upper half stays closed if that node has a damaged step, and so can't tell what it has committed", () => {

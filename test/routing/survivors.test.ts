@@ -139,3 +139,52 @@ test("the operator decides if a member has cancelled a split that a former leade
   nodes.down.add("main/1");
   expect(await dataOf(high)).toEqual([high, "kept"]);
 });
+
+test("a node that knows only an earlier, cancelled plan for a slot is no survivor once a later plan serves", async () => {
+  only([3, ...newNodes], 1, 100);
+  await api.send("POST", "/v1/clusters/main/groups/0/splits");
+  nodes.fleet.pass(200);
+  expect((await api.send("DELETE", "/v1/clusters/main/groups/0/splits/8")).status).toBeLessThan(300);
+  only([1, 2], 3);
+  useIsolate();
+  await recoverAt(3, [1, 2]);
+  await change(2);
+  nodes.fleet.until(() => nodes.fleet.ask("main/3", { kind: "split" }).kind === "split");
+  nodes.fleet.until(() => nodes.stepAt("main/3") === undefined);
+  expect((await api.appendRecords(high, { data: "kept" })).status).toBe(200);
+  only([2, 3, 4, 5], 1);
+  const answer = await api.sendJson("POST", `${members}/1/recover`, { lost: [2, 3], accept_data_loss: true });
+  expect(answer.json.type).toBe("/problems/recovery-misses-split");
+});
+
+test.each([
+  ["have lost their storage", "lacks"],
+  ["have lost their storage", "has"],
+  ["are silent", "lacks"],
+  ["are silent", "has"],
+])(
+  "an added node of the new group saves its records if the born nodes %s, and the old survivor %s the step split",
+  async (fate, step) => {
+    const { fleet } = nodes;
+    const lost = ["main/1", "main/2", "main~8/1", "main~8/2"];
+    nodes.beginSplit();
+    nodes.down.add("main~8/3");
+    if (step === "has") fleet.pass(300);
+    only([3, "main~8/3"], 1);
+    await api.sendJson("POST", `${members}?group=8`, { add: [{ region: "eeur" }], remove: [3] });
+    fleet.pass(5_000);
+    expect((await api.appendRecords(high, { data: "kept" })).status).toBe(200);
+    fleet.pass(1_000);
+    if (fate !== "are silent") for (const node of lost) fleet.wipe(node);
+    only([...lost, "main~8/3"], 3);
+    useIsolate();
+    await recoverAt(3, [1, 2]);
+    only(fate === "are silent" ? lost : [], 3, 10_000);
+    expect(nodes.stepAt("main/3")).toBe("in-doubt");
+    const body = { lost: [1, 2], accept_data_loss: true };
+    expect((await nodes.isolate().sendJson("POST", `${members}/4/recover?group=8`, body)).status).toBe(200);
+    fleet.pass(10_000);
+    expect(nodes.stepAt("main/3")).not.toBe("in-doubt");
+    expect(await dataOf(high)).toEqual([high, "kept"]);
+  },
+);

@@ -150,7 +150,10 @@ function assertKnowsSplits(
   const founded = seen.statuses.flatMap(({ split }) => (split?.step === "founding" ? split.at : []));
   const borders = next?.isSplitOff ? [firstSlotOf(next.name), ...founded] : founded;
   for (const slot of borders) {
-    const [plan, group] = [plans.find(({ at }) => at === slot), groupIdAt(slot)];
+    // A plan from before an earlier recovery has only the same slot, and says nothing of the group that serves.
+    const term = api.roster.planTerm(cluster, slot);
+    const plan = plans.find(({ at, recoveryTerm }) => at === slot && recoveryTerm >= term);
+    const group = groupIdAt(slot);
     if (plan !== undefined && (!plan.isUnsure || mayCancel)) continue;
     const detail =
       plan === undefined

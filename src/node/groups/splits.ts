@@ -111,9 +111,9 @@ export class Splits {
   /** All splits in the log, for the guard of a forced recovery. */
   get plans(): readonly Plan[] {
     const { committedTo } = this;
-    return this.all.map(({ at, steps }) => {
+    return this.all.map(({ at, recoveryTerm, steps }) => {
       const end = Math.min(steps.abandoned, steps.cancelled);
-      return { at, isUnsure: end !== NEVER && end > committedTo };
+      return { at, recoveryTerm, isUnsure: end !== NEVER && end > committedTo };
     });
   }
 

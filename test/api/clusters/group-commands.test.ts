@@ -81,7 +81,7 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
   const split = { at: 0xa000, regions: ["oc"], since: 0, waitsFor: [1] };
   report(api, "main~8", {
     split: { ...split, step: "founding" },
-    plans: [{ at: split.at, isUnsure: false }],
+    plans: [{ at: split.at, recoveryTerm: 0, isUnsure: false }],
   });
   stop(api, "main~8", 1, 3);
   const recovered = await program.run("recover", "--group", "8", "--confirm", "main");
