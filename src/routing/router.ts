@@ -179,8 +179,8 @@ export class Router {
   }
 
   /**
-   * Asks the members of a group for their status, as `survey` does, and learns newer members. If they have no leader and one is
-   * empty, it searches the group. If no node of a group that was split off has started, it takes up to half as long again.
+   * Asks the members of a group for their status, as `survey` does, and learns newer members. If none of them leads, it also asks
+   * the nodes that the witness knows. If one is empty then, it searches the group.
    */
   async survey(
     call: Call,
@@ -189,17 +189,20 @@ export class Router {
     heard?: (status: Status) => void,
   ): Promise<Survey> {
     const until = this.#world.now() + timeoutMs;
+    const roles = new Set<Status["role"]>();
     // Each answer counts at once, because a search may not end in time.
     const learn = (status: Status): void => {
+      roles.add(status.role);
       heard?.(status);
       this.#learnFrom(cluster, status);
     };
-    let seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, learn);
-    // A new group whose first nodes are lost or unborn may have a later member. An operator who does not see it gives the group up.
-    if (cluster.isSplitOff && !seen.statuses.some(({ phase }) => phase === "started")) {
-      const later = nodesSeenBy(await tryWitness(call.nodes, cluster, null, timeoutMs / 4), cluster);
-      if (later.length > cluster.members.length) seen = await survey(call.nodes, later, timeoutMs / 4, learn);
-    }
+    // The nodes that answer may be unborn, or may have missed their removal. An operator must see the member that has the records.
+    const later = async (asked: Promise<unknown>): Promise<readonly NodeAddress[]> => {
+      await orElse(timeoutMs / 2, asked, null);
+      if (roles.has("leader") || (roles.size === 0 && !cluster.isSplitOff)) return [];
+      return nodesSeenBy(await tryWitness(call.nodes, cluster, null, timeoutMs / 2), cluster);
+    };
+    const seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, learn, later);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
     // The nodes of a group that is only planned must be empty.
     if (cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name))

@@ -33,14 +33,14 @@ export interface Survey {
 
 /**
  * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. `others`
- * are asked as soon as they are known.
+ * can wait for the end of these calls, and names more nodes to ask.
  */
 export async function survey(
   nodes: Nodes,
   members: readonly NodeAddress[],
   timeoutMs: number,
   heard?: (status: Status) => void,
-  others?: Promise<readonly NodeAddress[]>,
+  others?: (asked: Promise<unknown>) => Promise<readonly NodeAddress[]>,
 ): Promise<Survey> {
   const found = new Map<NodeId, Found>();
   const errors = new Map<NodeId, TransportError>();
@@ -55,7 +55,8 @@ export async function survey(
     const successors = answer.successors?.members.map((successor) => ({ cluster, ...successor })) ?? [];
     await Promise.all([...addressesOf(cluster, answer.configuration), ...successors].map(ask));
   };
-  await Promise.all([...members.map(ask), others?.then((more) => Promise.all(more.map(ask)))]);
+  const asked = Promise.all(members.map(ask));
+  await Promise.all([asked, others?.(asked).then((more) => Promise.all(more.map(ask)))]);
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");
   const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
   const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
@@ -169,7 +170,7 @@ export async function search(
 ): Promise<{ readonly seen: Survey; readonly groups: number | null }> {
   const asking = tryWitness(nodes, group, null, searchStepMs);
   const later = asking.then((witnessed) => nodesSeenBy(witnessed, group));
-  let seen = await survey(nodes, [...known, ...group.members], searchStepMs, heard, later);
+  let seen = await survey(nodes, [...known, ...group.members], searchStepMs, heard, () => later);
   const [witnessed, asked] = [await asking, [...known, ...group.members, ...(await later)]];
   // Only answers after that of the witness show a loss, because another caller may be setting the nodes up.
   if (witnessed !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);
