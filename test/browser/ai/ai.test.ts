@@ -65,6 +65,12 @@ async function ask(page: Page, question: string): Promise<ServerResponse> {
   return (await called)[1];
 }
 
+/** How often a page has been told whether an answer runs. In `StrictMode` it asks twice when it loads. */
+async function looksOf(page: Page): Promise<number> {
+  const looks = (await page.requests()).filter((request) => request.url().includes("/api/chat"));
+  return (await Promise.all(looks.map((look) => look.response()))).length;
+}
+
 const textsOf = (page: Page) => page.locator("p").allTextContents();
 
 async function shows(pages: readonly Page[], answer: string): Promise<void> {
@@ -121,7 +127,7 @@ test.for(libraries)(
 test("of two tabs that send at once, one gets the answer and the other one an error", async () => {
   const tabs = [await open("useChat", "2"), await open("useChat", "2")];
   // A tab that finds the other tab's answer while it loads would replace that answer.
-  for (const tab of tabs) await tab.waitForLoadState("networkidle");
+  for (const tab of tabs) await expect.poll(() => looksOf(tab)).toBe(2);
   const callsBefore = calls.length;
   const called = once(model, "request");
   await Promise.all(tabs.map((tab) => send(tab, "Who?")));
