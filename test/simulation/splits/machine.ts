@@ -251,6 +251,8 @@ export class Machine implements Host {
     this.#world.trace.mix(this.id + (this.status?.lastIndex ?? 0) * 16);
     // The disk may lack what a failed follower has in memory. But only a leader is the first to commit something.
     if (!hasFailed || this.status?.role === "leader") this.#wire.stepped(this, node, before);
+    // A leader that commits its own removal steps down in that step.
+    else if (before?.role === "leader") this.#wire.oracle.committed(this, this.status?.commitIndex ?? 0);
     for (const check of this.#checks.splice(0)) check();
     this.#gate.open();
     if (hasFailed) this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
