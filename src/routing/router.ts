@@ -29,7 +29,7 @@ import { bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance } from "./regions.ts";
-import { nodesSeenBy, orElse, type Survey, search, survey, tryWitness } from "./survey.ts";
+import { isLed, nodesSeenBy, orElse, type Survey, search, survey, tryWitness } from "./survey.ts";
 import { LeaderHints, type Roster, SilentNodes, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
@@ -87,6 +87,7 @@ export class Router {
     const isRepeatable = mayRepeat(request);
     const attempts = new Attempts(this.#world, call, cluster.name);
     const beganAt = call.beganAt ?? this.#world.now();
+    if (this.#takeSurvey(cluster)) await this.survey(call, cluster, attempts.leftMs() / 2);
     let present = this.#roster.present(cluster);
     let target = this.#hints.first(present, () => this.#order(call, present));
     for (;;) {
@@ -125,6 +126,7 @@ export class Router {
     build: () => QueryRequest<Q>,
   ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
     const attempts = new Attempts(this.#world, call, cluster.name);
+    if (this.#takeSurvey(cluster)) await this.survey(call, cluster, attempts.leftMs() / 2);
     let present = this.#roster.present(cluster);
     let order = this.#readers(call, present);
     for (let at = 0; ; at += 1) {
@@ -153,6 +155,11 @@ export class Router {
     }
   }
 
+  /** Whether a request must first look for other members. The known ones may be lost for good, and then they name no successors. */
+  #takeSurvey(cluster: Cluster): boolean {
+    return this.#silent.takeSurvey(this.#roster.present(cluster), this.#world.now());
+  }
+
   /** Waits between two attempts. If nodes are empty, it creates `main` instead, or surveys the group. */
   async #pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
@@ -179,8 +186,8 @@ export class Router {
   }
 
   /**
-   * Asks the members of a group for their status, as `survey` does, and learns newer members. If none of them leads, it also asks
-   * the nodes that the witness knows. If one is empty then, it searches the group.
+   * Asks the members of a group for their status, as `survey` does, and learns newer members. Without a leader and its majority, it
+   * also asks the first nodes and those that the witness knows. If one is empty then, it searches the group.
    */
   async survey(
     call: Call,
@@ -189,20 +196,21 @@ export class Router {
     heard?: (status: Status) => void,
   ): Promise<Survey> {
     const until = this.#world.now() + timeoutMs;
-    const roles = new Set<Status["role"]>();
     // Each answer counts at once, because a search may not end in time.
     const learn = (status: Status): void => {
-      roles.add(status.role);
       heard?.(status);
       this.#learnFrom(cluster, status);
     };
-    // The nodes that answer may be unborn, or may have missed their removal. An operator must see the member that has the records.
-    const later = async (asked: Promise<unknown>): Promise<readonly NodeAddress[]> => {
+    const { members } = this.#roster.present(cluster);
+    // The known nodes may be lost or unborn, or may have missed their removal. Then only another one has the records.
+    const seen = await survey(call.nodes, members, timeoutMs, learn, async (ask, asked, found) => {
       await orElse(timeoutMs / 2, asked, null);
-      if (roles.has("leader") || (roles.size === 0 && !cluster.isSplitOff)) return [];
-      return nodesSeenBy(await tryWitness(call.nodes, cluster, null, timeoutMs / 2), cluster);
-    };
-    const seen = await survey(call.nodes, this.#roster.present(cluster).members, timeoutMs, learn, later);
+      const answers = [...found.values()].filter((one) => one !== "unreachable");
+      const mayBeNew = !cluster.isSplitOff && answers.length > 0 && answers.every((one) => one === "absent");
+      if (mayBeNew || isLed(found)) return;
+      const witnessed = await tryWitness(call.nodes, cluster, null, timeoutMs / 4);
+      await ask([...cluster.members, ...nodesSeenBy(witnessed, cluster)], until - this.#world.now());
+    });
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
     // The nodes of a group that is only planned must be empty.
     if (cluster.isSplitOff && !this.#roster.groups(cluster)?.some(({ name }) => name === cluster.name))

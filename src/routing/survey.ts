@@ -31,32 +31,38 @@ export interface Survey {
   readonly emptiness?: "new" | "lost";
 }
 
-/**
- * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. `others`
- * can wait for the end of these calls, and names more nodes to ask.
- */
+/** Adds nodes to a survey that is under way, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
+type Others = (
+  ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
+  asked: Promise<unknown>,
+  found: Survey["found"],
+) => Promise<unknown>;
+
+/** Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. */
 export async function survey(
   nodes: Nodes,
   members: readonly NodeAddress[],
   timeoutMs: number,
   heard?: (status: Status) => void,
-  others?: (asked: Promise<unknown>) => Promise<readonly NodeAddress[]>,
+  others?: Others,
 ): Promise<Survey> {
   const found = new Map<NodeId, Found>();
   const errors = new Map<NodeId, TransportError>();
-  const ask = async (member: NodeAddress): Promise<void> => {
+  const askAll = (all: readonly NodeAddress[], waitMs: number): Promise<unknown> =>
+    Promise.all(all.map((member) => ask(member, waitMs)));
+  const ask = async (member: NodeAddress, waitMs: number): Promise<void> => {
     if (found.has(member.id)) return;
     found.set(member.id, "unreachable");
-    const answer = await statusOf(nodes, member, timeoutMs, (error) => errors.set(member.id, error));
+    const answer = await statusOf(nodes, member, waitMs, (error) => errors.set(member.id, error));
     found.set(member.id, answer);
     if (typeof answer === "string") return;
     heard?.(answer);
     const { cluster } = member;
     const successors = answer.successors?.members.map((successor) => ({ cluster, ...successor })) ?? [];
-    await Promise.all([...addressesOf(cluster, answer.configuration), ...successors].map(ask));
+    await askAll([...addressesOf(cluster, answer.configuration), ...successors], waitMs);
   };
-  const asked = Promise.all(members.map(ask));
-  await Promise.all([asked, others?.(asked).then((more) => Promise.all(more.map(ask)))]);
+  const asked = askAll(members, timeoutMs);
+  await Promise.all([asked, others?.(askAll, asked, found)]);
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");
   const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
   const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
@@ -82,6 +88,15 @@ function overtakes(node: Status, stale: Status): boolean {
     !isMember(configuration, id) &&
     configuration.recoveryTerm >= stale.configuration.recoveryTerm;
   return node.lastTerm > stale.lastTerm || (isOut && isCommitted(node));
+}
+
+/** Whether a leader and a majority of its voters have answered. A leader alone may have slept through its own removal. */
+export function isLed(found: Survey["found"]): boolean {
+  return [...found.values()].some((one) => {
+    if (typeof one === "string" || one.role !== "leader") return false;
+    const { voters } = one.configuration;
+    return voters.filter((id) => typeof found.get(id) === "object").length > voters.length / 2;
+  });
 }
 
 /** Whether all members answered that they belong to no cluster. */
@@ -170,7 +185,8 @@ export async function search(
 ): Promise<{ readonly seen: Survey; readonly groups: number | null }> {
   const asking = tryWitness(nodes, group, null, searchStepMs);
   const later = asking.then((witnessed) => nodesSeenBy(witnessed, group));
-  let seen = await survey(nodes, [...known, ...group.members], searchStepMs, heard, () => later);
+  const others: Others = async (ask) => ask(await later, searchStepMs);
+  let seen = await survey(nodes, [...known, ...group.members], searchStepMs, heard, others);
   const [witnessed, asked] = [await asking, [...known, ...group.members, ...(await later)]];
   // Only answers after that of the witness show a loss, because another caller may be setting the nodes up.
   if (witnessed !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);

@@ -83,6 +83,8 @@ export class LeaderHints {
 
 /** How long reads leave out a silent node, ms. Then one read finds out whether the node is back. */
 const silentMs = 10_000;
+/** How long all members of a group must be silent before one request looks for others, ms. A deployment or an overload must not cause many calls. */
+const surveyMs = 5_000;
 
 /**
  * Nodes that did not answer when last asked. Other nodes are asked first: a read that asks a lost node loses half of its time,
@@ -91,6 +93,8 @@ const silentMs = 10_000;
 export class SilentNodes {
   /** When a read may ask each node again. */
   readonly #askAt = new Map<string, number>();
+  /** When the next survey is due, for each group whose members are all silent. */
+  readonly #surveyAt = new Map<string, number>();
 
   /** Notes that a node is asked. While one request tries a silent node again, other requests do not wait for it too. */
   asked(node: NodeAddress, now: number): void {
@@ -107,6 +111,18 @@ export class SilentNodes {
 
   has(node: NodeAddress): boolean {
     return this.#askAt.has(nameOf(node));
+  }
+
+  /** Whether to survey a group. True once in `surveyMs`, while all its members are silent. */
+  takeSurvey({ name, members }: Cluster, now: number): boolean {
+    if (!members.every((member) => this.has(member))) {
+      this.#surveyAt.delete(name);
+      return false;
+    }
+    const at = this.#surveyAt.get(name);
+    if (at !== undefined && now < at) return false;
+    this.#surveyAt.set(name, now + surveyMs);
+    return at !== undefined;
   }
 
   /** The nodes for a read: the silent ones last, unless it is time to ask them again. */

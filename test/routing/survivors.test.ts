@@ -188,17 +188,3 @@ test.each([
     expect(await dataOf(high)).toEqual([high, "kept"]);
   },
 );
-
-test.each(["main", "main~8"])(
-  "the status of %s shows the member that is left, although a node that has missed its removal answers",
-  async (group) => {
-    const query = `?group=${group === "main" ? 0 : 8}`;
-    nodes.split();
-    nodes.down.add(`${group}/3`);
-    await api.sendJson("POST", members + query, { add: [{ region: "eeur" }], remove: [3] });
-    nodes.fleet.pass(5_000);
-    only([`${group}/1`, `${group}/2`], 3);
-    const { json } = await nodes.isolate().send("GET", `/v1/clusters/main${query}`);
-    expect(json.members.map(({ id }: { id: number }) => id)).toEqual([1, 2, 4]);
-  },
-);

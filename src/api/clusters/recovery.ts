@@ -116,7 +116,9 @@ async function findNode(
   const later = tryWitness(call.nodes, cluster, null, timeoutMs / 4).then((news) =>
     nodesSeenBy(news, cluster),
   );
-  const first = await survey(call.nodes, known, timeoutMs, undefined, () => later);
+  const first = await survey(call.nodes, known, timeoutMs, undefined, async (ask) =>
+    ask(await later, timeoutMs),
+  );
   const seen = isEmpty(first) ? await api.router.survey(call, cluster, leftMs(at) / 2) : first;
   // Nodes that are silent because of a limit of the account are not lost.
   if (seen.limit !== undefined) throw limitReached(seen.limit);

@@ -1,0 +1,107 @@
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { clusterOf } from "../../src/routing/cluster.ts";
+import { createApi } from "../../src/routing/visit.ts";
+import type { Call, Nodes } from "../../src/routing/world.ts";
+import { api, beginScene, high, low, members, nodes } from "./split-scene.ts";
+
+beforeEach(beginScene);
+
+describe.each([
+  { group: "main", query: "?group=0", log: low },
+  { group: "main~8", query: "?group=8", log: high },
+])("in $group", ({ group, query, log }) => {
+  beforeEach(() => nodes.split());
+
+  /** Only these nodes of the group are silent from now on. */
+  function silence(...ids: readonly number[]): void {
+    nodes.down.clear();
+    for (const id of ids) nodes.down.add(`${group}/${id}`);
+  }
+
+  async function replace(...remove: readonly number[]): Promise<void> {
+    const add = remove.map(() => ({ region: "eeur" }));
+    expect((await api.sendJson("POST", members + query, { add, remove })).status).toBe(202);
+    nodes.fleet.pass(5_000);
+  }
+
+  async function shownMembers(): Promise<readonly number[]> {
+    const { json } = await nodes.isolate().send("GET", `/v1/clusters/main${query}`);
+    return json.members.map(({ id }: { id: number }) => id);
+  }
+
+  test("the status shows the member that is left, although a node that has missed its removal answers", async () => {
+    silence(3);
+    await replace(3);
+    silence(1, 2);
+    nodes.fleet.ask(`${group}/3`, { kind: "read-index" });
+    nodes.fleet.pass(3_000);
+    expect(await shownMembers()).toEqual([1, 2, 4]);
+  });
+
+  test("the status shows the member that is left, although a leader that has slept through its removal answers", async () => {
+    await api.read(log);
+    nodes.fleet.pass(15_000);
+    silence(1);
+    await api.read(log);
+    await replace(1);
+    silence(2, 3);
+    expect(nodes.fleet.node(`${group}/1`).status()).toMatchObject({ role: "leader", asleep: true });
+    expect(await shownMembers()).toEqual([2, 3, 4]);
+  });
+
+  test.each(["read", "append"])(
+    "each %s is served again, although all first nodes are silent",
+    async (kind) => {
+      await replace(1, 2, 3);
+      const isolate = nodes.isolate();
+      // The first nodes of `main` have named the other group before they fell silent.
+      if (group !== "main") await isolate.read(low);
+      silence(1, 2, 3);
+      const send = () => (kind === "read" ? isolate.read(log) : isolate.appendRecords(log, { data: "b" }));
+      const statuses = [];
+      for (let second = 0; second < 12; second += 1) {
+        statuses.push((await send()).status);
+        nodes.fleet.pass(1_000);
+      }
+      expect(statuses[0]).toBeGreaterThan(500);
+      expect(statuses.slice(-2)).toEqual([200, 200]);
+    },
+  );
+
+  test("without a witness, the first nodes lead an isolate to a survivor that it does not know", async () => {
+    await replace(1, 2, 3);
+    const isolate = nodes.isolate();
+    await isolate.read(log);
+    await replace(6);
+    silence(4, 5, 6);
+    nodes.fleet.ask(`${group}/7`, { kind: "read-index" });
+    nodes.fleet.pass(3_000);
+    await api.sendJson("POST", `${members}/7/recover${query}`, { lost: [4, 5], accept_data_loss: true });
+    nodes.fleet.pass(3_000);
+    silence(0, 4, 5, 6);
+    const statuses = [];
+    for (let reads = 0; reads < 4; reads += 1) statuses.push((await isolate.read(log)).status);
+    expect([statuses[0], statuses[3]]).toEqual([503, 200]);
+  });
+});
+
+test("while all members are silent, requests ask the witness once in five seconds", async () => {
+  for (const id of [1, 2, 3]) nodes.down.add(`main/${id}`);
+  const witness = vi.spyOn(nodes, "witness");
+  const until = nodes.world.now() + 12_000;
+  for (; nodes.world.now() < until; nodes.fleet.pass(100)) await api.appendRecords(low, { data: "b" });
+  expect(witness).toHaveBeenCalledTimes(2);
+});
+
+test("nodes that only the witness knows get no more than the rest of a survey's time", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { router } = createApi({ ...nodes.world, now: Date.now });
+  nodes.witnessed.set("main", { groups: 1, lastId: 4 });
+  vi.spyOn(nodes, "status").mockReturnValue(new Promise(() => {}));
+  const call = { nodes: nodes as unknown as Nodes } as Call;
+  const ended = vi.fn();
+  void router.survey(call, clusterOf("main", ["weur", "enam", "apac"], 1), 1_000).then(ended);
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect([...(ended.mock.lastCall?.[0].found.keys() ?? [])]).toEqual([1, 2, 3, 4]);
+});
