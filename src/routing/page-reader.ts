@@ -117,8 +117,9 @@ export class PageReader {
     assertWithin(from, first.page, this.#log);
     await renew(this.#visit(call), this.#log, first.page.state, true);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
-    const later = { ...call, deadline: call.deadline + waitMs };
-    const second = await this.#wait(later, first, waitWithin(first.page.state, waitMs));
+    // The deadline ends the wait also if it goes on in another node or group. Otherwise the log could expire meanwhile.
+    const ms = waitWithin(first.page.state, waitMs);
+    const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
     assertWithin(from, second.page, this.#log);
     return second;

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { TransportError } from "../../../src/transport/transport-error.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
@@ -84,6 +85,20 @@ describe("a log with a time to live", () => {
     );
     expect(waits).toEqual([0, "command"]);
     expect(api.slept.at(-1)).toBe(1_500);
+  });
+
+  test("is not waited for anew when the node is lost during the wait", async () => {
+    await api.sendJson("PUT", "/v1/logs/b", { ttl_s: 2 });
+    const ask = api.nodes.ask.bind(api.nodes);
+    const ends: number[] = [];
+    vi.spyOn(api.nodes, "ask").mockImplementation(async (to, request, options) => {
+      const waitMs = request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
+      if (waitMs === 0 || ends.push(api.now + waitMs) > 1) return ask(to, request, options);
+      api.now += 600;
+      throw new TransportError("lost");
+    });
+    await api.read("b", "?wait=30000");
+    expect(ends).toEqual([1_000, 1_000]);
   });
 });
 
