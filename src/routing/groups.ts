@@ -146,8 +146,7 @@ export class Groups {
         followed.clear();
         // The group that refused has named its splits. A new isolate also learns so how many groups there are.
         if (isProblem(error, "moved")) continue;
-        const isSilent = isProblem(error, "no-leader") || isProblem(error, "outcome-unknown");
-        if (isSilent && group.isSplitOff) await this.#askOrigin(call, group);
+        await this.askOrigin(call, group, error);
         if (this.holder(cluster, name).group.name === group.name) throw error;
         // The witness of a lost first group has told how many groups there are.
         if (isGroupLost(error)) continue;
@@ -160,10 +159,12 @@ export class Groups {
   }
 
   /**
-   * Asks the group from which a silent group was split off. After a forced recovery the split may be cancelled, and only that group
+   * Asks the group from which a group was split off, if `error` says that it is silent. After a forced recovery the split may be cancelled, and only that group
    * can tell. The next request then goes to the right group.
    */
-  async #askOrigin(call: Call, group: Cluster): Promise<void> {
+  async askOrigin(call: Call, group: Cluster, error: unknown): Promise<void> {
+    const isSilent = isProblem(error, "no-leader") || isProblem(error, "outcome-unknown");
+    if (!isSilent || !group.isSplitOff) return;
     const origin = this.#groupAt(group, firstSlotOf(group.name) - 1);
     const request = requestOf({ kind: "ends", names: [] }, "local");
     const later = { ...call, deadline: call.deadline + originMs };

@@ -125,6 +125,17 @@ describe("a fork in a third group, whose alias only a new group has,", () => {
   });
 });
 
+test("a restore goes on at an isolate that has missed that a new group was given up", async () => {
+  nodes.beginSplit();
+  nodes.down.add("main~8/3");
+  await api.read(high);
+  for (const node of newNodes) nodes.fleet.wipe(node);
+  nodes.down.clear();
+  nodes.fleet.until(() => nodes.stepAt("main/1") === "in-doubt");
+  await nodes.isolate().send("DELETE", "/v1/clusters/main/groups/0/splits/8?accept_data_loss=true");
+  expect((await beginRestore(otherHigh)).status).toBe(204);
+});
+
 describe("a fork whose alias the survivor of a forced recovery lacks", () => {
   let maker: Harness;
 

@@ -71,7 +71,8 @@ async function sendToHolders(
     try {
       return await sendToGroup({ api, call: { ...call, carried }, cluster: group }, own);
     } catch (error) {
-      // The group has named a split. Steps that were done can be done again.
+      await api.groups.askOrigin(call, group, error);
+      // A split or its cancellation has become known. Steps that were done can be done again.
       if (own.some((step) => holderOf(step).group.name !== group.name)) return own;
       throw error;
     }
