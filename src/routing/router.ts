@@ -172,10 +172,10 @@ export class Router {
     if (emptiness === "lost") throw attempts.problem(groupLost(cluster.name));
   }
 
-  /** Sets up a group of `main`, if it is new. If a node is lost, the others may still serve. */
+  /** Sets up a group of `main`, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
   async #create(call: Call, cluster: Cluster, attempts: Attempts): Promise<void> {
     try {
-      await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs());
+      await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs() / 2);
     } catch (error) {
       if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
       const { cause } = error;
@@ -205,9 +205,7 @@ export class Router {
     // The known nodes may be lost or unborn, or may have missed their removal. Then only another one has the records.
     const seen = await survey(call.nodes, members, timeoutMs, learn, async (ask, asked, found) => {
       await orElse(timeoutMs / 2, asked, null);
-      const answers = [...found.values()].filter((one) => one !== "unreachable");
-      const mayBeNew = !cluster.isSplitOff && answers.length > 0 && answers.every((one) => one === "absent");
-      if (mayBeNew || isLed(found)) return;
+      if (isLed(found)) return;
       const witnessed = await tryWitness(call.nodes, cluster, null, timeoutMs / 4);
       await ask([...cluster.members, ...nodesSeenBy(witnessed, cluster)], until - this.#world.now());
     });
@@ -247,7 +245,7 @@ export class Router {
         { ...request, ...call.carried },
         options,
       );
-      this.#silent.answered(node);
+      this.#silent.answered(node, isLeaderless(answer));
       if (members !== null) this.#roster.learn(cluster, members);
       const { cuts }: Answer = answer;
       if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
@@ -314,6 +312,9 @@ function mayRepeat(request: LeaderRequest): boolean {
 }
 
 const isAboutAllLogs = (request: Request): boolean => request.kind === "query" && !("name" in request.query);
+
+const isLeaderless = (answer: Answer): boolean =>
+  answer.kind === "failure" && ["not-leader", "timeout", "no-such-cluster"].includes(answer.reason);
 
 const isWrite = ({ kind }: Request): boolean => kind === "command" || kind === "commands";
 

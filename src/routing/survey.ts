@@ -99,10 +99,13 @@ export function isLed(found: Survey["found"]): boolean {
   });
 }
 
-/** Whether all members answered that they belong to no cluster. */
+/** Whether all members answered that they belong to no cluster. A silent node that was added later may be a member too. */
 export function isEmpty({ found, configuration }: Survey): boolean {
   const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
-  return ids.every((id) => found.get(id) === "absent");
+  const later = [...found.keys()].filter((id) => id >= (configuration?.nextId ?? 0));
+  return (
+    ids.every((id) => found.get(id) === "absent") && later.every((id) => found.get(id) !== "unreachable")
+  );
 }
 
 /** The members, learners included. If no node reports any, the members of the bootstrap. */

@@ -83,7 +83,7 @@ export class LeaderHints {
 
 /** How long reads leave out a silent node, ms. Then one read finds out whether the node is back. */
 const silentMs = 10_000;
-/** How long all members of a group must be silent before one request looks for others, ms. A deployment or an overload must not cause many calls. */
+/** How long all members of a group must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
 const surveyMs = 5_000;
 
 /**
@@ -93,7 +93,9 @@ const surveyMs = 5_000;
 export class SilentNodes {
   /** When a read may ask each node again. */
   readonly #askAt = new Map<string, number>();
-  /** When the next survey is due, for each group whose members are all silent. */
+  /** Nodes that knew no leader when last asked. One that has missed its removal never finds one. */
+  readonly #leaderless = new Set<string>();
+  /** When the next survey is due, for each group whose members are all silent or know no leader. */
   readonly #surveyAt = new Map<string, number>();
 
   /** Notes that a node is asked. While one request tries a silent node again, other requests do not wait for it too. */
@@ -105,17 +107,19 @@ export class SilentNodes {
     this.#askAt.set(nameOf(node), now + silentMs);
   }
 
-  answered(node: NodeAddress): void {
+  answered(node: NodeAddress, isLeaderless: boolean): void {
     this.#askAt.delete(nameOf(node));
+    if (isLeaderless) this.#leaderless.add(nameOf(node));
+    else this.#leaderless.delete(nameOf(node));
   }
 
   has(node: NodeAddress): boolean {
     return this.#askAt.has(nameOf(node));
   }
 
-  /** Whether to survey a group. True once in `surveyMs`, while all its members are silent. */
+  /** Whether to survey a group. True once in `surveyMs`, while all its members are silent or know no leader. */
   takeSurvey({ name, members }: Cluster, now: number): boolean {
-    if (!members.every((member) => this.has(member))) {
+    if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
       this.#surveyAt.delete(name);
       return false;
     }

@@ -2,9 +2,27 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { clusterOf } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import type { Call, Nodes } from "../../src/routing/world.ts";
-import { api, beginScene, high, low, members, nodes } from "./split-scene.ts";
+import { api, beginScene, change, high, low, members, nodes } from "./split-scene.ts";
 
 beforeEach(beginScene);
+
+/** Sends a request while the status of a silent node never comes. From the first such call on, `ms` pass. */
+async function whileHanging<T>(ms: number, send: () => Promise<T>): Promise<T> {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const hangs = Promise.withResolvers<void>();
+  const status = nodes.status.bind(nodes);
+  vi.spyOn(nodes, "status").mockImplementation((to) =>
+    status(to).catch(() => new Promise(() => hangs.resolve())),
+  );
+  const answer = send();
+  await hangs.promise;
+  for (let passed = 0; passed < ms; passed += 500) {
+    nodes.fleet.pass(500);
+    await vi.advanceTimersByTimeAsync(500);
+  }
+  return answer;
+}
 
 describe.each([
   { group: "main", query: "?group=0", log: low },
@@ -68,6 +86,37 @@ describe.each([
     },
   );
 
+  test("the status shows the member that is left, although the node that it replaced is empty and the others hang", async () => {
+    await replace(3);
+    nodes.fleet.wipe(`${group}/3`);
+    silence(1, 2);
+    expect(await whileHanging(11_000, shownMembers)).toEqual([1, 2, 4]);
+  });
+
+  test("reads are served again, although the only first node that answers has missed its removal", async () => {
+    silence(3);
+    await replace(3);
+    await replace(1, 2);
+    silence(1, 2);
+    const isolate = nodes.isolate();
+    const statuses = [];
+    for (let reads = 0; reads < 4; reads += 1) statuses.push((await isolate.read(log)).status);
+    expect([statuses[0], statuses[3]]).toEqual([503, 200]);
+  });
+
+  test("silent members are not said to have lost their storage, although a former node names only empty ones", async () => {
+    await replace(1, 2, 3);
+    await replace(4, 5, 6);
+    for (const id of [4, 5, 6]) nodes.fleet.wipe(`${group}/${id}`);
+    const isLost = async () =>
+      (await nodes.isolate().send("GET", `/v1/clusters/main${query}`)).json.storage_lost;
+    silence(7, 8, 9);
+    expect(await isLost()).toBeUndefined();
+    silence();
+    for (const id of [7, 8, 9]) nodes.fleet.wipe(`${group}/${id}`);
+    expect(await isLost()).toBe(true);
+  });
+
   test("without a witness, the first nodes lead an isolate to a survivor that it does not know", async () => {
     await replace(1, 2, 3);
     const isolate = nodes.isolate();
@@ -83,6 +132,14 @@ describe.each([
     for (let reads = 0; reads < 4; reads += 1) statuses.push((await isolate.read(log)).status);
     expect([statuses[0], statuses[3]]).toEqual([503, 200]);
   });
+});
+
+test("a new isolate is served, although the first node that it asks is empty and another one hangs", async () => {
+  await change(1, [1]);
+  nodes.fleet.wipe("main/1");
+  nodes.down.add("main/2");
+  await api.read(low);
+  expect((await whileHanging(5_000, () => nodes.isolate().read(low))).status).toBe(200);
 });
 
 test("while all members are silent, requests ask the witness once in five seconds", async () => {
