@@ -126,7 +126,10 @@ export class Router {
     build: () => QueryRequest<Q>,
   ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
     const attempts = new Attempts(this.#world, call, cluster.name);
-    if (this.#takeSurvey(cluster)) await this.survey(call, cluster, attempts.leftMs() / 2);
+    // A local read needs no leader, only a node that answers.
+    const isServed =
+      isLocal(build()) && this.#roster.present(cluster).members.some((one) => !this.#silent.has(one));
+    if (!isServed && this.#takeSurvey(cluster)) await this.survey(call, cluster, attempts.leftMs() / 2);
     let present = this.#roster.present(cluster);
     let order = this.#readers(call, present);
     for (let at = 0; ; at += 1) {
@@ -206,7 +209,7 @@ export class Router {
     const seen = await survey(call.nodes, members, timeoutMs, learn, async (ask, asked, found) => {
       await orElse(timeoutMs / 2, asked, null);
       if (isLed(found)) return;
-      const witnessed = await tryWitness(call.nodes, cluster, null, timeoutMs / 4);
+      const witnessed = await tryWitness(call.nodes, cluster, null, (until - this.#world.now()) / 2);
       await ask([...cluster.members, ...nodesSeenBy(witnessed, cluster)], until - this.#world.now());
     });
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
@@ -245,7 +248,7 @@ export class Router {
         { ...request, ...call.carried },
         options,
       );
-      this.#silent.answered(node, isLeaderless(answer));
+      this.#silent.answered(node, isLocal(request) ? null : isLeaderless(answer));
       if (members !== null) this.#roster.learn(cluster, members);
       const { cuts }: Answer = answer;
       if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
@@ -312,6 +315,8 @@ function mayRepeat(request: LeaderRequest): boolean {
 }
 
 const isAboutAllLogs = (request: Request): boolean => request.kind === "query" && !("name" in request.query);
+
+const isLocal = (request: Request): boolean => request.kind === "query" && request.consistency === "local";
 
 const isLeaderless = (answer: Answer): boolean =>
   answer.kind === "failure" && ["not-leader", "timeout", "no-such-cluster"].includes(answer.reason);

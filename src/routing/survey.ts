@@ -90,12 +90,14 @@ function overtakes(node: Status, stale: Status): boolean {
   return node.lastTerm > stale.lastTerm || (isOut && isCommitted(node));
 }
 
-/** Whether a leader and a majority of its voters have answered. A leader alone may have slept through its own removal. */
+/** Whether a leader and a majority of its voters have answered in one term. A leader alone may have slept through its own removal. */
 export function isLed(found: Survey["found"]): boolean {
   return [...found.values()].some((one) => {
     if (typeof one === "string" || one.role !== "leader") return false;
     const { voters } = one.configuration;
-    return voters.filter((id) => typeof found.get(id) === "object").length > voters.length / 2;
+    const answers = voters.map((id) => found.get(id));
+    const followers = answers.filter((it) => typeof it === "object" && it.currentTerm === one.currentTerm);
+    return followers.length > voters.length / 2;
   });
 }
 

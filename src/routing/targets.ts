@@ -107,8 +107,10 @@ export class SilentNodes {
     this.#askAt.set(nameOf(node), now + silentMs);
   }
 
-  answered(node: NodeAddress, isLeaderless: boolean): void {
+  /** `isLeaderless` is null if the answer does not show that. */
+  answered(node: NodeAddress, isLeaderless: boolean | null): void {
     this.#askAt.delete(nameOf(node));
+    if (isLeaderless === null) return;
     if (isLeaderless) this.#leaderless.add(nameOf(node));
     else this.#leaderless.delete(nameOf(node));
   }

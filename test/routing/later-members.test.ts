@@ -42,6 +42,15 @@ describe.each([
     nodes.fleet.pass(5_000);
   }
 
+  /** Node 1 falls asleep as the leader, and hears nothing while these nodes are replaced. */
+  async function sleepThroughRemoval(...ids: readonly number[]): Promise<void> {
+    await api.read(log);
+    nodes.fleet.pass(15_000);
+    silence(1);
+    await api.read(log);
+    await replace(...ids);
+  }
+
   async function shownMembers(): Promise<readonly number[]> {
     const { json } = await nodes.isolate().send("GET", `/v1/clusters/main${query}`);
     return json.members.map(({ id }: { id: number }) => id);
@@ -57,11 +66,7 @@ describe.each([
   });
 
   test("the status shows the member that is left, although a leader that has slept through its removal answers", async () => {
-    await api.read(log);
-    nodes.fleet.pass(15_000);
-    silence(1);
-    await api.read(log);
-    await replace(1);
+    await sleepThroughRemoval(1);
     silence(2, 3);
     expect(nodes.fleet.node(`${group}/1`).status()).toMatchObject({ role: "leader", asleep: true });
     expect(await shownMembers()).toEqual([2, 3, 4]);
@@ -100,8 +105,19 @@ describe.each([
     silence(1, 2);
     const isolate = nodes.isolate();
     const statuses = [];
-    for (let reads = 0; reads < 4; reads += 1) statuses.push((await isolate.read(log)).status);
+    for (let reads = 0; reads < 4; reads += 1) {
+      statuses.push((await isolate.read(log)).status);
+      // That node can serve these.
+      expect((await isolate.read(log, "?consistency=local")).status).toBe(200);
+    }
     expect([statuses[0], statuses[3]]).toEqual([503, 200]);
+  });
+
+  test("the status shows the present members, although a sleeping former leader and its removed followers answer", async () => {
+    await sleepThroughRemoval(1, 2, 3);
+    await replace(4, 5, 6);
+    silence(4, 5, 6);
+    expect(await shownMembers()).toEqual([7, 8, 9]);
   });
 
   test("silent members are not said to have lost their storage, although a former node names only empty ones", async () => {
@@ -140,6 +156,16 @@ test("a new isolate is served, although the first node that it asks is empty and
   nodes.down.add("main/2");
   await api.read(low);
   expect((await whileHanging(5_000, () => nodes.isolate().read(low))).status).toBe(200);
+});
+
+test("a local read waits for no survey while a member answers", async () => {
+  nodes.loseMajority();
+  await api.read(low);
+  await api.read(low);
+  const status = vi.spyOn(nodes, "status");
+  nodes.fleet.pass(6_000);
+  expect((await api.read(low, "?consistency=local")).status).toBe(200);
+  expect(status).not.toHaveBeenCalled();
 });
 
 test("while all members are silent, requests ask the witness once in five seconds", async () => {
