@@ -1,9 +1,10 @@
-import { Problem } from "../http/problem.ts";
+import { nullIfProblem, Problem } from "../http/problem.ts";
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import type { Deletion } from "../transport/calls.ts";
 import { forgetSubscriptions, NewsLink, settleLater } from "../transport/deliverer.ts";
 import type { NodeAddress, Offspring } from "../transport/protocol.ts";
+import { TransportError } from "../transport/transport-error.ts";
 import { clusterDeleted, withLimit } from "./attempts.ts";
 import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, groupsOf, splitOff, witnessOf } from "./cluster.ts";
@@ -113,16 +114,27 @@ const deletionOf = (group: string, { version, eraseAt, isErased }: Listed): Dele
 
 /** Tells all nodes, and then the deliverer of the subscriptions, what the catalogue says of their cluster. */
 async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
-  const { cluster, eraseAt, nodes } = listed;
+  const { cluster, nodes } = listed;
   const deliverers = deliverersOf(call.env);
   const tell = async (): Promise<void> => {
-    await tellNodes(call, listed);
+    const { eraseAt } = await tellNewest(api, call, listed);
     if (eraseAt === null) await new NewsLink(deliverers, cluster.name).tell(null);
     else await forgetSubscriptions(deliverers, cluster);
   };
   // If a cluster was never deleted, none of its nodes needs to be told.
   if (nodes > 0) await inTime(api, call, tell());
   return listed;
+}
+
+/**
+ * Tells all nodes, and again if the catalogue has changed meanwhile. A slow call may have led to a group that is newer than that
+ * change, and so has never heard of it. Returns what was told last. Throws `TransportError`.
+ */
+async function tellNewest(api: Api, call: Call, listed: Listed): Promise<Listed> {
+  await tellNodes(call, listed);
+  const newest = await api.directory.find(call, listed.cluster.name).catch(nullIfProblem);
+  if (newest === null) throw new TransportError("the list of clusters can't be read");
+  return newest.version > listed.version ? tellNewest(api, call, newest) : listed;
 }
 
 /**
@@ -174,11 +186,9 @@ const nameOf = ({ cluster, id }: NodeAddress): string => `${cluster}/${id}`;
  * Completes a deletion, or its undoing, that may have been interrupted. Returns whether the cluster is deleted. Throws
  * `TransportError` and the problems of `Router`.
  */
-export async function settle({ directory }: Api, call: Call, name: string): Promise<boolean> {
-  const listed = await directory.find(call, name);
-  if (listed === null) return false;
-  await tellNodes(call, listed);
-  return listed.eraseAt !== null;
+export async function settle(api: Api, call: Call, name: string): Promise<boolean> {
+  const listed = await api.directory.find(call, name);
+  return listed !== null && (await tellNewest(api, call, listed)).eraseAt !== null;
 }
 
 /** Waits for calls to objects. Throws the problem `cluster-incomplete` if one fails, or at the deadline. */

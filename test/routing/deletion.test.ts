@@ -12,6 +12,7 @@ import { unlisted } from "../../src/routing/directory.ts";
 import { askGroup, createApi, newest } from "../../src/routing/visit.ts";
 import type { Call } from "../../src/routing/world.ts";
 import type { Deletion } from "../../src/transport/calls.ts";
+import { delivererPaths } from "../../src/transport/deliverer.ts";
 import { FakeNodes } from "../api/fake-nodes.ts";
 import { Fleet } from "../node/fleet.ts";
 import { options } from "../node/leader.ts";
@@ -249,6 +250,21 @@ describe("a cluster that splits", () => {
     nodes.down.add("eu/1");
     await expect(isolate().delete()).rejects.toMatchObject({ kind: "cluster-incomplete" });
     expect(toldOf(1_000)).toEqual(["eu/0", "eu/2", "eu/3", ...nodesOf("eu~8")]);
+  });
+
+  test("stays whole if it is taken back and splits while a call of its deletion is on the way", async () => {
+    const tell = nodes.tellDeletion.bind(nodes);
+    nodes.tellDeletion = async (address, deletion) => {
+      if (address.cluster === "eu" && address.id === 3 && deletion.eraseAt !== null) {
+        await isolate().undelete();
+        split("main");
+      }
+      return tell(address, deletion);
+    };
+    const toDeliverer = vi.spyOn(stub, "fetch");
+    await isolate().delete();
+    expect(toldOf(null)).toEqual(nodesOf("eu", "eu~8"));
+    expect(toDeliverer.mock.calls.flat().map(String).join()).not.toContain(delivererPaths.forget);
   });
 
   test("is deleted at the nodes that a new group has added", async () => {
