@@ -57,7 +57,9 @@ export async function undeleteCluster(api: Api, call: Call, name: string): Promi
 
 /** Writes a change into the catalogue, and tells all nodes. If this is interrupted in between, the deliverer finishes it. */
 async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
-  await inTime(api, call, settleLater(deliverersOf(call.env), listed.cluster));
+  const unchanged =
+    "The cluster's deliverer could not be reached, so nothing was changed. Send the same request again.";
+  await reachingAll(leftMs({ api, call }), settleLater(deliverersOf(call.env), listed.cluster), unchanged);
   return tellAll(api, call, await api.directory.put(call, listed));
 }
 
@@ -122,7 +124,12 @@ async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
     else await forgetSubscriptions(deliverers, cluster);
   };
   // If a cluster was never deleted, none of its nodes needs to be told.
-  if (nodes > 0) await inTime(api, call, tell());
+  if (nodes === 0) return listed;
+  await reachingAll(
+    leftMs({ api, call }),
+    tell(),
+    "Not all nodes could be reached. The change continues by itself.",
+  );
   return listed;
 }
 
@@ -189,10 +196,4 @@ const nameOf = ({ cluster, id }: NodeAddress): string => `${cluster}/${id}`;
 export async function settle(api: Api, call: Call, name: string): Promise<boolean> {
   const listed = await api.directory.find(call, name);
   return listed !== null && (await tellNewest(api, call, listed)).eraseAt !== null;
-}
-
-/** Waits for calls to objects. Throws the problem `cluster-incomplete` if one fails, or at the deadline. */
-function inTime<T>(api: Api, call: Call, work: Promise<T>): Promise<T> {
-  const detail = "Not all nodes could be reached. The change continues by itself.";
-  return reachingAll(leftMs({ api, call }), work, detail);
 }

@@ -57,6 +57,13 @@ beforeEach(async () => {
   await api.directory.put(call(), { ...unlisted, cluster });
 });
 
+test("an undelete that was not written asks for the same request again", async () => {
+  await isolate().delete();
+  vi.spyOn(stub, "fetch").mockRejectedValueOnce(new Error("down"));
+  await expect(isolate().undelete()).rejects.toThrow("nothing was changed. Send the same request again.");
+  expect(await isolate().truth()).toMatchObject({ eraseAt: 1_000 });
+});
+
 test("nodes erase a cluster only once the catalogue says that it can't be taken back any more", async () => {
   const { eraseAt } = await isolate().delete();
   expect(await isolate().truth()).toMatchObject({ eraseAt, isErased: false });
