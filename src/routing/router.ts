@@ -126,9 +126,8 @@ export class Router {
     build: () => QueryRequest<Q>,
   ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
     const attempts = new Attempts(this.#world, call, cluster.name);
-    // A local read needs no leader, only a node that answers.
     const isServed =
-      isLocal(build()) && this.#roster.present(cluster).members.some((one) => !this.#silent.has(one));
+      needsNoLeader(build()) && this.#roster.present(cluster).members.some((one) => !this.#silent.has(one));
     if (!isServed && this.#takeSurvey(cluster)) await this.survey(call, cluster, attempts.leftMs() / 2);
     let present = this.#roster.present(cluster);
     let order = this.#readers(call, present);
@@ -248,7 +247,7 @@ export class Router {
         { ...request, ...call.carried },
         options,
       );
-      this.#silent.answered(node, isLocal(request) ? null : isLeaderless(answer));
+      this.#silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
       if (members !== null) this.#roster.learn(cluster, members);
       const { cuts }: Answer = answer;
       if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
@@ -317,6 +316,9 @@ function mayRepeat(request: LeaderRequest): boolean {
 const isAboutAllLogs = (request: Request): boolean => request.kind === "query" && !("name" in request.query);
 
 const isLocal = (request: Request): boolean => request.kind === "query" && request.consistency === "local";
+
+/** Whether any node that answers can serve a read. A node that lacks `minIndex` asks the leader. */
+const needsNoLeader = (request: QueryRequest): boolean => isLocal(request) && request.minIndex === 0;
 
 const isLeaderless = (answer: Answer): boolean =>
   answer.kind === "failure" && ["not-leader", "timeout", "no-such-cluster"].includes(answer.reason);

@@ -113,6 +113,18 @@ describe.each([
     expect([statuses[0], statuses[3]]).toEqual([503, 200]);
   });
 
+  test("local reads are served again, although they need a newer index than a removed node has", async () => {
+    silence(3);
+    await replace(3);
+    await replace(1, 2);
+    const query = `?consistency=local&min_index=${(await api.appendRecords(log, { data: "b" })).json.index}`;
+    silence(1, 2);
+    const isolate = nodes.isolate();
+    const statuses = [];
+    for (let reads = 0; reads < 4; reads += 1) statuses.push((await isolate.read(log, query)).status);
+    expect([statuses[0], statuses[3]]).toEqual([503, 200]);
+  });
+
   test("the status shows the present members, although a sleeping former leader and its removed followers answer", async () => {
     await sleepThroughRemoval(1, 2, 3);
     await replace(4, 5, 6);
