@@ -64,11 +64,13 @@ export function sendSegment(state: State, to: NodeId, progress: Progress, countM
   const entries = log.rows(nextIndex, snapshot.index, options.appendBytesMax, countMax);
   if (entries === null) return;
   const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
+  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was dead at a later mark.
+  const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));
   const segment = {
     type: "InstallSnapshot",
     ...{ from: state.id, to, term: state.currentTerm },
     ...{ configurationIndex: state.configurationIndex, recoveryTerm: state.configuration.recoveryTerm },
-    ...{ prevIndex: toIndex(nextIndex - 1), lastIndex, lastTerm, snapshotIndex: snapshot.index, entries },
+    ...{ prevIndex: toIndex(nextIndex - 1), lastIndex, lastTerm, snapshotIndex, entries },
   } as const;
   effects.messages.push({ ...segment, checksum: segmentChecksum(segment) });
   progress.nextIndex = toIndex(lastIndex + 1);

@@ -10,14 +10,14 @@ import type { TestNode } from "./harness/node.ts";
 
 /**
  * Node 1 leads three nodes. It has compacted up to 9 of 10 committed entries, without row 3. Node 2 has no
- * entries.
+ * entries. Node 4 can be added.
  */
 function behind(options: Partial<Cluster["options"]> = {}): {
   cluster: Cluster;
   leader: TestNode;
   peer: TestNode;
 } {
-  const cluster = new Cluster({ size: 3, logs: { 1: times(9, 1), 3: times(9, 1) }, options });
+  const cluster = new Cluster({ size: 4, voters: 3, logs: { 1: times(9, 1), 3: times(9, 1) }, options });
   const leader = cluster.win(1, [3]);
   cluster.deliver(...cluster.take("AppendEntries", { to: 3 }));
   cluster.deliver(...cluster.take("AppendEntriesAccepted"));
@@ -358,6 +358,19 @@ describe("a new leader completes a snapshot that the old one began", () => {
     expect(peer.state).toMatchObject({ commitIndex: 11, snapshot: { index: 2, readableIndex: 9 } });
     expect(cluster.sent.some(({ type, from }) => type === "InstallSnapshot" && from === 3)).toBe(false);
   });
+
+  test("and the follower, once it leads, says that its own snapshot lacks what was dead at the old mark", () => {
+    const { cluster, peer } = taken(1);
+    cluster.run();
+    cluster.heartbeat();
+    cluster.win(2, [3]);
+    cluster.run();
+    cluster.heartbeat();
+    peer.change({ add: [4] });
+    cluster.run();
+    cluster.heartbeat();
+    expect(cluster.node(4).state.snapshot).toMatchObject({ index: 2, readableIndex: 9 });
+  });
 });
 
 describe("a node with half of a snapshot", () => {
@@ -460,7 +473,7 @@ describe("compaction", () => {
     cluster.elect(1).propose("more");
     cluster.run();
     cluster.heartbeat();
-    expect(cluster.nodes.map(({ state }) => state.commitIndex)).toEqual([12, 12, 12]);
+    expect(cluster.nodes.slice(0, 3).map(({ state }) => state.commitIndex)).toEqual([12, 12, 12]);
   });
 
   test("a follower takes only the entries of an append that its snapshot does not cover", () => {

@@ -95,9 +95,9 @@ export class Archiver {
 
   /** Begins the next volume, if one is due. */
   review(): void {
-    const { role, sleepMark, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
+    const { role, sleepMark, snapshot, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
     if (this.#isBusy || role.name !== "leader" || sleepMark !== null) return;
-    if (this.#parts.now() < this.#dueAt || upTo < this.#lastEntry) return;
+    if (this.#parts.now() < this.#dueAt || upTo < Math.max(this.#lastEntry, snapshot.readableIndex)) return;
     const span = this.#next(upTo);
     if (span === null) return;
     this.#isBusy = true;

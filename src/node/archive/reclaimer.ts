@@ -131,7 +131,9 @@ export class Reclaimer {
     if (role.name !== "leader" || configuration.forced !== null) return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
-    return index < Math.max(snapshot.index, this.#parts.splits.own?.steps.cleared ?? 0) ? null : index;
+    const cleared = this.#parts.splits.own?.steps.cleared ?? 0;
+    // Before `readableIndex`, a log may lack the state that a later entry has replaced. It would seem not to exist.
+    return index < Math.max(snapshot.index, snapshot.readableIndex, cleared) ? null : index;
   }
 
   #pause(): void {

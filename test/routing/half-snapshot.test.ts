@@ -1,0 +1,95 @@
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import type { Harness } from "../api/harness.ts";
+import { options } from "../node/leader.ts";
+import { MemoryBucket } from "../node/memory-bucket.ts";
+import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+
+const [log = ""] = namesIn(3);
+const members = "/v1/clusters/main/members";
+const added = { region: "eeur" };
+
+let nodes: FleetNodes;
+let api: Harness;
+
+const statusOf = (id: number) => nodes.fleet.node(`main/${id}`).status();
+const countRecords = async () => (await nodes.isolate().read(log, "?from=0")).json.records?.length;
+
+/** Node 3 is away while two logs get their records. Node 1 will compact them before node 2 does. */
+beforeEach(async () => {
+  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
+  const archive = { ...options.archive, volumeBytes: 1_500, partBytes: 1_500, patrolMs: 3_000 };
+  const small = { sleepAfterMs: 0, appendBytesMax: 2_000, inflightMax: 1, archive };
+  nodes = new FleetNodes(small, new MemoryBucket());
+  api = nodes.isolate();
+  nodes.down.add("main/3");
+  for (const name of [log, "other"]) await api.send("PUT", `/v1/logs/${name}`);
+  for (const name of [log, "other"])
+    for (let seq = 0; seq < 20; seq += 1) await api.appendRecords(name, { data: ".".repeat(500) });
+  nodes.fleet.pass(7_000);
+  nodes.fleet.restart("main/2");
+  nodes.fleet.pass(1_500);
+});
+
+/** Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. */
+async function leadWithHalf(): Promise<void> {
+  const { fleet, down } = nodes;
+  await api.appendRecords("other", { data: "last" });
+  fleet.until(() => Number(statusOf(1)?.snapshotIndex) > 40);
+  fleet.pass(50);
+  fleet.restart("main/3");
+  down.clear();
+  fleet.until(() => Number(statusOf(3)?.snapshotIndex) >= 20);
+  down.add("main/1");
+  fleet.until(() => statusOf(2)?.role === "leader" && statusOf(3)?.commitIndex === statusOf(2)?.lastIndex);
+  down.clear();
+  fleet.pass(300);
+  await api.sendJson("POST", "/v1/clusters/main/leader", { node: 3 });
+  const mark = fleet.host("main/3").storage.load()?.snapshot;
+  expect(statusOf(3)?.role).toBe("leader");
+  expect(mark?.index).toBeLessThan(Number(mark?.readableIndex));
+}
+
+describe("a leader whose snapshot lacks a log's state, because a later entry has replaced it,", () => {
+  beforeEach(async () => {
+    await api.sendJson("POST", `/v1/logs/${log}/fence`, { token: "writer" });
+    await api.sendJson("POST", "/v1/logs/other/trim", { before: 1 });
+    await leadWithHalf();
+  });
+
+  test("gives that log's records to new members, and they keep them", async () => {
+    await api.sendJson("POST", members, { add: [added, added, added], remove: [1, 2, 3] });
+    nodes.fleet.pass(60_000);
+    expect([statusOf(4)?.configuration.voters, await countRecords()]).toEqual([[4, 5, 6], 20]);
+  });
+
+  test("gives them to a new member, from which a new group copies them", async () => {
+    await api.sendJson("POST", members, { add: [added], remove: [1] });
+    nodes.fleet.pass(60_000);
+    await api.send("POST", "/v1/clusters/main/groups/0/splits");
+    nodes.fleet.pass(5_000);
+    const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
+    const held = [1, 2, 3].map(
+      (id) => nodes.fleet.host(`main~8/${id}`).database.sql.exec(query).one().batches,
+    );
+    expect(held).toEqual([20, 20, 20]);
+  });
+});
+
+test("such a leader keeps the log's volumes while a new member has only that snapshot", async () => {
+  const { fleet } = nodes;
+  await api.sendJson("PUT", `/v1/logs/${log}`, { archive: { after_bytes: 1 } });
+  fleet.pass(1_000);
+  await leadWithHalf();
+  const { passes } = fleet;
+  let backAt: number | null = null;
+  fleet.passes = (from, to) => {
+    if (statusOf(3)?.peers.some(({ id, matchIndex }) => id === 4 && matchIndex > 0))
+      backAt ??= nodes.world.now() + 3_200;
+    return passes(from, to) && (nodes.world.now() >= (backAt ?? 0) || ![from, to].includes("main/4"));
+  };
+  await api.sendJson("POST", members, { add: [added] });
+  fleet.pass(20_000);
+  // The nodes must forget the parts that they have read.
+  for (const id of [1, 2, 3, 4]) fleet.restart(`main/${id}`);
+  expect([backAt !== null, await countRecords()]).toEqual([true, 20]);
+});
