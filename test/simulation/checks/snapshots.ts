@@ -43,7 +43,8 @@ export class SnapshotRegister {
   }
 
   /** Every row is the committed entry of its index, and so is the end; the segment is bounded. */
-  left({ from, prevIndex, lastIndex, lastTerm, snapshotIndex, entries }: InstallSnapshot): void {
+  left(segment: InstallSnapshot): void {
+    const { from, prevIndex, lastIndex, lastTerm, snapshotIndex, entries } = segment;
     const { last, terms } = this.#commits;
     const isInOrder = prevIndex < lastIndex && lastIndex <= snapshotIndex && snapshotIndex <= last;
     require(isInOrder && lastTerm === terms[lastIndex], "snapshot of what is committed", () =>
@@ -58,6 +59,24 @@ export class SnapshotRegister {
     const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
     require(entries.length < 2 || bytes <= this.#options.appendBytesMax, "bounded messages", () =>
       `node ${from} sends a segment of ${bytes} bytes`);
+    this.#checkStates(segment);
+  }
+
+  /** A segment leaves out a log's state only if an entry up to `snapshotIndex` has replaced it. Otherwise the receiver drops that log. */
+  #checkStates({ from, prevIndex, lastIndex, snapshotIndex, entries }: InstallSnapshot): void {
+    const sent = new Set<number>(entries.map(({ index }) => index));
+    const missing = new Map<string, number>();
+    for (let index = prevIndex + 1; index <= snapshotIndex; index += 1) {
+      if (missing.size === 0 && index > lastIndex) return;
+      if (missing.size === 0 && sent.has(index)) continue;
+      const { kind, data } = this.#entries.entry(this.#commits.terms[index] ?? 0, index);
+      const logged = kind === "command" ? decodeLogEntry(data) : null;
+      if (logged === null || !("state" in logged)) continue;
+      missing.delete(logged.name);
+      if (index <= lastIndex && !sent.has(index) && logged.kind !== "delete") missing.set(logged.name, index);
+    }
+    require(missing.size === 0, "snapshot of what is live", () =>
+      `node ${from} leaves out ${[...missing.values()]}, and says that it is whole at ${snapshotIndex}`);
   }
 
   /** A node is about to compact its log, or to install a segment. */

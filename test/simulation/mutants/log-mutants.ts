@@ -27,6 +27,13 @@ export const logMutants: readonly Mutant[] = [
     fault: "if (before < 0) return unchanged(subject);",
   },
   {
+    name: "a segment says that the snapshot is whole at its own end",
+    suits: hasSnapshots,
+    file: "src/raft/snapshot.ts",
+    original: "Math.max(snapshot.index, snapshot.readableIndex)",
+    fault: "lastIndex",
+  },
+  {
     name: "half of a snapshot says what is dead",
     suits: (plan) => hasSnapshots(plan) && hasForks(plan),
     file: "src/node/chores/compaction.ts",
