@@ -1,4 +1,5 @@
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Compaction } from "../../src/node/chores/compaction.ts";
 import type { Harness } from "../api/harness.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
@@ -30,12 +31,17 @@ beforeEach(async () => {
   nodes.fleet.pass(1_500);
 });
 
-/** Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. */
+/**
+ * Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. Its next look for dead rows would end
+ * that state, so from here on no node looks.
+ */
 async function leadWithHalf(): Promise<void> {
   const { fleet, down } = nodes;
   await api.appendRecords("other", { data: "last" });
   fleet.until(() => Number(statusOf(1)?.snapshotIndex) > 40);
   fleet.pass(50);
+  const look = vi.spyOn(Compaction.prototype, "look").mockReturnValue();
+  onTestFinished(() => look.mockRestore());
   fleet.restart("main/3");
   down.clear();
   fleet.until(() => Number(statusOf(3)?.snapshotIndex) >= 20);
@@ -92,4 +98,34 @@ test("such a leader keeps the log's volumes while a new member has only that sna
   // The nodes must forget the parts that they have read.
   for (const id of [1, 2, 3, 4]) fleet.restart(`main/${id}`);
   expect([backAt !== null, await countRecords()]).toEqual([true, 20]);
+});
+
+test("a node with half of a snapshot removes the records of a log that was deleted before that half ends", async () => {
+  nodes = new FleetNodes({ sleepAfterMs: 200, appendBytesMax: 2_000, inflightMax: 1, tailBytes: 8_000 });
+  api = nodes.isolate();
+  const { fleet, down } = nodes;
+  for (const name of [log, "other"]) await api.send("PUT", `/v1/logs/${name}`);
+  await api.appendRecords(log, { data: "secret" });
+  await api.appendRecords("other", { data: "first" });
+  fleet.pass(100);
+  down.add("main/3");
+  await api.send("DELETE", `/v1/logs/${log}`);
+  fleet.pass(15_000);
+  for (let seq = 0; seq < 40; seq += 1) {
+    await api.appendRecords("other", { data: ".".repeat(500) });
+    // A restarted node counts its tail anew, so it compacts later.
+    if (seq === 20) fleet.restart("main/2");
+  }
+  fleet.pass(50);
+  down.clear();
+  fleet.until(() => Number(statusOf(3)?.snapshotIndex) >= 18);
+  down.add("main/1");
+  const { storage, database } = fleet.host("main/3");
+  const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
+  const countBatches = () => database.sql.exec(query).one().batches;
+  const mark = storage.load()?.snapshot;
+  expect([Number(mark?.index) < Number(mark?.readableIndex), countBatches()]).toEqual([true, 1]);
+  await nodes.isolate().appendRecords("other", { data: "last" });
+  fleet.pass(11_000);
+  expect(countBatches()).toBe(0);
 });

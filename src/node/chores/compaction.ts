@@ -47,7 +47,11 @@ export class Compaction {
     const isDue = now >= this.#lookAt || atOnce || isShort;
     if (sleepMark !== null || !isDue) return;
     this.#lookAt = now + lookEveryMs;
-    const freeing = this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0;
+    // After half of a snapshot, dead rows stay until the mark reaches `readableIndex`.
+    const freeing = Math.max(
+      snapshot.readableIndex,
+      this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
+    );
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
   }
 
