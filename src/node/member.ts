@@ -418,8 +418,7 @@ export class Member {
     if (maySleep) this.#doChores(true);
     this.#notifier.review();
     // If this node dies while it notifies the deliverer, the other nodes must be awake to do that instead.
-    this.#isKeptAwake =
-      maySleep && (this.#notifier.isTelling || this.#isAtWork() || !this.#compaction.isDone);
+    this.#isKeptAwake = maySleep && (this.#notifier.isBusy || this.#isAtWork() || !this.#compaction.isDone);
     this.raft.replicate(this.now(), maySleep && !this.#isKeptAwake);
     this.#take(null);
     this.#compact(sleepMark !== null && sleepMark === this.raft.state.sleepMark);

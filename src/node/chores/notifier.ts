@@ -65,9 +65,9 @@ export class Notifier {
     return { isHeard: this.#heard === this.#raft.state.commitIndex };
   }
 
-  /** Whether the deliverer has not answered yet. */
-  get isTelling(): boolean {
-    return this.#isTelling;
+  /** Whether a notification is on its way, or must be sent again. */
+  get isBusy(): boolean {
+    return this.#isTelling || this.reviewAt !== null;
   }
 
   /** When `review` must be called at the latest, ms since the epoch; null: nothing waits. */
