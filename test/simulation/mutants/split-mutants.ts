@@ -215,4 +215,11 @@ export const splitMutants: readonly SplitMutant[] = [
     fault: "stored",
     seed: 73,
   },
+  {
+    name: "split: a leader forgets that it got half of a snapshot",
+    file: "src/raft/snapshot.ts",
+    original: "Math.max(snapshot.index, snapshot.readableIndex)",
+    fault: "snapshot.index",
+    seed: 324,
+  },
 ];

@@ -33,14 +33,6 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "only an added node knows",
   },
   {
-    name: "a leader forgets that it got half of a snapshot",
-    file: "src/raft/snapshot.ts",
-    original: "Math.max(snapshot.index, snapshot.readableIndex)",
-    fault: "snapshot.index",
-    tests: "test/routing/half-snapshot.test.ts",
-    named: "new member",
-  },
-  {
     name: "half of a snapshot says which volumes are obsolete",
     file: "src/node/archive/reclaimer.ts",
     original: "snapshot.index, snapshot.readableIndex, cleared",

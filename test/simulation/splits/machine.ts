@@ -108,6 +108,11 @@ export class Machine implements Host {
     return !this.isStarted && this.storage.load()?.hardState.isRemoved === true;
   }
 
+  /** Whether it keeps a shorter tail than its peers, as a node of another release may. */
+  get compactsEarly(): boolean {
+    return this.#world.plan.hasRelays && this.id % 3 === 1;
+  }
+
   get hasAlarm(): boolean {
     return this.#alarm.at !== null;
   }
@@ -281,7 +286,8 @@ export class Machine implements Host {
   #run(input: (node: Node) => void): [node: Node, hasFailed: boolean] {
     try {
       if (this.#node === null) this.#nodeAlarm = this.#loadAlarm();
-      this.#node ??= new Node(this, this.#world.plan.options);
+      const { options } = this.#world.plan;
+      this.#node ??= new Node(this, this.compactsEarly ? { ...options, tailEntries: 1 } : options);
       input(this.#node);
       return [this.#node, false];
     } catch (error) {

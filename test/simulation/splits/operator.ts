@@ -50,12 +50,14 @@ export class Operator {
         if (leaders.length > 0) act(random.pick(leaders));
       });
     atLeader(plan.splitEveryMs, (leader) => this.split(leader));
-    atLeader(plan.transferEveryMs, (leader) =>
-      this.#ask(leader, { kind: "transfer", to: this.#voter(leader) }),
-    );
+    atLeader(plan.transferEveryMs, (leader) => this.transfer(leader, this.#voter(leader)));
     atLeader(plan.changeEveryMs, (leader) => this.replace(leader, this.#voter(leader)));
     atLeader(40 * world.timeoutMs, (leader) => this.loseMajority(leader.group));
     if (plan.decay === "wipe") this.#tend();
+  }
+
+  transfer(leader: Machine, to: NodeId): void {
+    this.#ask(leader, { kind: "transfer", to });
   }
 
   split(leader: Machine): void {

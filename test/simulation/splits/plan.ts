@@ -20,6 +20,8 @@ export interface SplitPlan extends Plan {
   readonly hasDisasters: boolean;
   /** Whether members change while one is away, and former members lose their storage (`turnover.ts`). */
   readonly hasTurnover: boolean;
+  /** Whether nodes get half of a snapshot, and then lead (`relay.ts`). */
+  readonly hasRelays: boolean;
   /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two lives. */
   readonly decay: "wipe" | "damage" | null;
   /** The most bytes that pad a record. */
@@ -27,14 +29,18 @@ export interface SplitPlan extends Plan {
 }
 
 /**
- * A quarter of the plans that lose a majority have disasters, and an eighth of the others have turnover. Each is drawn from a stream
- * of its own, so it changes no other plan.
+ * A twelfth of the plans have relays. Of the rest, a quarter of those that lose a majority have disasters, and an eighth of the others
+ * have turnover. Each is drawn from a stream of its own, so it changes no other plan.
  */
 export function drawSplitPlan(seed: number): SplitPlan {
   const plan = drawMildPlan(seed);
+  const regions = ["weur", "enam", "apac"];
+  if (new Random(seed ^ 0x4e47).chance(1 / 12)) {
+    const options = { ...plan.options, appendBytesMax: 200, inflightMax: 1, tailEntries: 10_000 };
+    return { ...plan, hasRelays: true, nodes: regions.length, regions, options };
+  }
   if (!plan.losesMajority || !new Random(seed ^ 0xd169).chance(0.25))
     return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
-  const regions = ["weur", "enam", "apac"];
   return { ...plan, hasDisasters: true, nodes: regions.length, regions, decay: null };
 }
 
@@ -71,6 +77,7 @@ function drawMildPlan(seed: number): SplitPlan {
     losesMajority: random.chance(0.4),
     hasDisasters: false,
     hasTurnover: false,
+    hasRelays: false,
     decay: seed % 4 === 3 ? random.pick(["wipe", "wipe", "damage"] as const) : null,
     paddingMax: cause === "storage" ? 700 : 24,
   };

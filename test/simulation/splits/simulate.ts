@@ -10,6 +10,7 @@ import { Finale } from "./finale.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Network } from "./network.ts";
 import { Operator } from "./operator.ts";
+import { Relay } from "./relay.ts";
 import { Turnover } from "./turnover.ts";
 import { SplitWorld } from "./world.ts";
 
@@ -55,6 +56,7 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
   const nemesis = new Nemesis(world, network, operator);
   nemesis.start();
   if (world.plan.hasTurnover) new Turnover(world, network, operator).start();
+  if (world.plan.hasRelays) world.spawn(new Relay(ground, operator).run());
   await world.runUntil(() => world.scheduler.events >= events && !nemesis.disaster.isUnderWay);
   let isOver = false;
   const finale = new Finale(ground, operator).run().then(() => {

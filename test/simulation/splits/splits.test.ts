@@ -7,9 +7,9 @@ import { simulateSplits } from "./simulate.ts";
  * seed 127 all nodes of a new group lose their storage. Seed 601 finds it if a split in doubt is released with one born node, and in
  * seed 467 a step is damaged. In seed 249643 a forced recovery leaves a name that leads in a circle. In seed 300611 the disk of a
  * new node fails as it gives up. Seeds 470 and 1040 have disasters, and seed 73 has turnover. In seed 1201455 only an added
- * node of a new group is left.
+ * node of a new group is left. In seed 324 a node with half of a snapshot leads.
  */
-const seeds = [2, 53, 73, 92, 127, 467, 470, 601, 1040, 249643, 300611, 1201455];
+const seeds = [2, 53, 73, 92, 127, 324, 467, 470, 601, 1040, 249643, 300611, 1201455];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const marks: string[] = [];
@@ -19,6 +19,7 @@ test("some seeds with splits find nothing, and their splits get to the end", asy
     marks.push(...run.marks.keys());
   }
   for (const step of ["split", "released", "cleared"]) expect(marks).toContain(`reached: step ${step}`);
+  expect(marks).toContain("reached: a node with half of a snapshot leads");
 });
 
 test("the same seed gives the same run, although the routing is asynchronous", async () => {

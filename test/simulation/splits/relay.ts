@@ -1,0 +1,112 @@
+import { hasSlot, slotOf } from "../../../src/log/slot.ts";
+import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import { isMember } from "../../../src/raft/configuration.ts";
+import type { Histories } from "../clients/history.ts";
+import { encodeBatch } from "../clients/payload.ts";
+import type { Ground } from "./clients.ts";
+import { Isolate } from "./isolate.ts";
+import type { Ledger } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
+import type { Barrier, Network } from "./network.ts";
+import type { Operator } from "./operator.ts";
+import type { SplitWorld } from "./world.ts";
+
+/**
+ * Gives a node half of a snapshot from one leader, and the rest as entries from the next. That node then leads, and passes its rows on.
+ * Random faults hardly ever get there.
+ */
+export class Relay {
+  readonly #world: SplitWorld;
+  readonly #network: Network;
+  readonly #histories: Histories;
+  readonly #operator: Operator;
+
+  constructor({ world, network, histories }: Ground, operator: Operator) {
+    this.#histories = histories;
+    this.#world = world;
+    this.#network = network;
+    this.#operator = operator;
+  }
+
+  async run(): Promise<void> {
+    const { random, timeoutMs } = this.#world;
+    while (!this.#world.healed) {
+      const ledger = random.pick(this.#network.oracle.ledgers);
+      const voters = ledger.configuration.voters.map((id) => this.#network.machine(ledger.group, id));
+      const sender = voters.find(({ compactsEarly }) => compactsEarly);
+      const others = voters.filter((one) => one !== sender);
+      if (sender !== undefined && others.length > 1) await this.#relay(ledger, sender, random.pick(others));
+      await this.#world.sleep(timeoutMs);
+    }
+  }
+
+  async #relay(ledger: Ledger, sender: Machine, receiver: Machine): Promise<void> {
+    const { random, marks } = this.#world;
+    if (!(await this.#leads(sender))) return;
+    const from = ledger.last;
+    await this.#without(receiver, () => this.#replaceState(ledger, sender));
+    const cutAt = from + random.float() * (ledger.last - from);
+    const isHalfway = (): boolean => hasHalf(receiver) && (receiver.status?.snapshotIndex ?? 0) > cutAt;
+    if (!(await this.#leads(sender)) || !(await this.#until(isHalfway))) return;
+    const end = ledger.last;
+    await this.#without(sender, () => this.#until(() => (receiver.status?.commitIndex ?? 0) > end));
+    if (!hasHalf(receiver) || !(await this.#leads(receiver))) return;
+    marks.count("reached: a node with half of a snapshot leads");
+    const { voters } = ledger.configuration;
+    const old = random.pick(voters.filter((id) => id !== receiver.id));
+    if (random.chance(0.3)) this.#operator.split(receiver);
+    this.#operator.replace(receiver, old);
+    await this.#until(() => !isMember(ledger.configuration, old));
+  }
+
+  /** Begins a log, and replaces its state some entries later. A snapshot that ends in between has its records, but no state. */
+  async #replaceState(ledger: Ledger, sender: Machine): Promise<boolean> {
+    const { random } = this.#world;
+    const isolate = new Isolate(this.#world, this.#network);
+    let name: string;
+    do name = `log-relay-${random.below(1_000)}`;
+    while (!hasSlot(ledger.slots(), slotOf(name)));
+    const numbers = this.#histories.newRecords(2);
+    await isolate.command(createCommand(name));
+    await isolate.command(
+      appendCommand(name, { count: numbers.length, records: encodeBatch(numbers, random, 0) }),
+    );
+    const trimAt = ledger.last + random.between(5, 20);
+    await this.#until(() => ledger.last >= trimAt);
+    await isolate.command({ kind: "trim", name, before: 1 });
+    const { last } = ledger;
+    return this.#until(() => (sender.status?.snapshotIndex ?? 0) >= last);
+  }
+
+  /** Whether the machine leads, after a transfer if need be. */
+  #leads(machine: Machine): Promise<boolean> {
+    return this.#until(() => {
+      if (machine.status?.role === "leader") return true;
+      for (const leader of this.#operator.leadersOf(machine.group))
+        this.#operator.transfer(leader, machine.id);
+      return false;
+    }, 1);
+  }
+
+  async #without(machine: Machine, wait: () => Promise<boolean>): Promise<void> {
+    const barrier: Barrier = (from, to) => from === machine || to === machine;
+    if (!this.#world.healed) this.#network.barriers.add(barrier);
+    await wait();
+    this.#network.barriers.delete(barrier);
+  }
+
+  /** Waits for at most 15 election timeouts, and looks every `timeouts`. Returns whether the condition holds. */
+  async #until(holds: () => boolean, timeouts = 0.1): Promise<boolean> {
+    const world = this.#world;
+    for (let waited = 0; waited < 15 && !world.healed; waited += timeouts) {
+      if (holds()) return true;
+      await world.sleep(timeouts * world.timeoutMs);
+    }
+    return false;
+  }
+}
+
+function hasHalf({ disk }: Machine): boolean {
+  const { index = 0, readableIndex = 0 } = disk.storage.load()?.snapshot ?? {};
+  return index < readableIndex;
+}
