@@ -72,7 +72,7 @@ describe("a leader that loses its memory in each sleep", () => {
     expect(wake(createCommand("log-3"), limited)).toMatchObject({ kind: "outcome" });
   });
 
-  it("tells the deliverer only what is new, unless that has missed something", () => {
+  it("tells the deliverer only what is new, and stays awake if that has missed something", () => {
     const subscription = {
       name: SUBSCRIPTIONS_LOG,
       key: "s:a",
@@ -84,7 +84,7 @@ describe("a leader that loses its memory in each sleep", () => {
     wake(appendTo("a"));
     expect(host.told).toMatchObject([{ names: ["a"] }]);
     hear(false);
-    wake(appendTo("a"));
-    expect(host.told).toMatchObject([{ names: null }]);
+    host.forget();
+    expect(new Node(host, drowsy).status()?.asleep).toBe(false);
   });
 });
