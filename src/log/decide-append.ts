@@ -11,7 +11,7 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
-import { BATCH_RECORDS_MAX } from "./limits.ts";
+import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { Altered, Appended, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
 import { isRenewalDue, plainAppend } from "./state.ts";
@@ -27,7 +27,7 @@ import {
   type TrimCommand,
   toSeq,
 } from "./types.ts";
-import type { Life, LogView } from "./view.ts";
+import type { ProducerBatch } from "./view.ts";
 
 /** The media type of a log whose records are JSON values, not bytes or texts. */
 export const JSON_TYPE = "application/json";
@@ -36,7 +36,7 @@ export function decideAppend(command: AppendCommand, subject: Subject): Decision
   const { producer } = command;
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
-  const verdict = producer && checkProducer(producer, subject.life, subject.view);
+  const verdict = producer && checkProducer(producer, subject);
   if (verdict !== null) return answer(verdict);
   const unmet = unmetCondition(command, subject);
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
@@ -108,8 +108,10 @@ function appended(
  * Within an epoch a producer's batches count from 0 without a gap. A new epoch ends all earlier ones. A gap in a closed
  * log is refused as closed, because the missing batches can't come any more (Durable Streams §5.2.1).
  */
-function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView): Outcome | null {
-  const last = view.lastBatch(id, tuple.id) ?? closing(tuple, state);
+function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
+  const { view } = subject;
+  const { id, state } = subject.life;
+  const last = remembered(tuple, subject) ?? closing(tuple, state);
   if (last !== null && tuple.epoch < last.epoch)
     return refused({ reason: "stale-producer-epoch", epoch: last.epoch });
   const isNewEpoch = last !== null && tuple.epoch > last.epoch;
@@ -129,6 +131,17 @@ function checkProducer(tuple: ProducerTuple, { id, state }: Life, view: LogView)
   return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
 }
 
+/**
+ * A producer's last batch, unless the log has forgotten that producer. The rule decides this, not the row: each node removes
+ * the row at another time, or never.
+ */
+function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | null {
+  const { life, view } = subject;
+  const last = view.lastBatch(life.id, id);
+  if (last === null || last.start + last.count > life.state.earliest) return last;
+  return last.timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS ? null : last;
+}
+
 /** The batch that closed the log is known even if its row is gone. */
 const closing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple | null =>
   closedBy?.id === id ? closedBy : null;
@@ -143,11 +156,11 @@ export function decideTrim({ before }: TrimCommand, subject: Subject): Decision 
 }
 
 export function decideClose({ producer }: CloseCommand, subject: Subject): Decision {
-  const { life, view, tail } = subject;
+  const { life, tail } = subject;
   const { closed, closedBy } = life.state;
   if (producer === null) return closed ? unchanged(subject) : change(subject, { closed: true });
   if (closed && closedBy !== null && isSame(producer, closedBy)) return retry(subject);
-  const verdict = checkProducer(producer, life, view);
+  const verdict = checkProducer(producer, subject);
   const refusal = verdict?.kind === "refused" ? verdict.refusal : null;
   // A trimmed batch counts as a retry too: a close does not need the positions of the batch's records.
   const isRetry = verdict?.kind === "appended" || refusal?.reason === "batch-trimmed";

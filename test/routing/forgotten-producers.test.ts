@@ -1,0 +1,100 @@
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
+import { FakeHost } from "../node/fake-host.ts";
+import { options } from "../node/leader.ts";
+import { MemoryBucket } from "../node/memory-bucket.ts";
+import { FleetNodes } from "./fleet-nodes.ts";
+
+const path = "/v1/logs/a";
+const { now } = FakeHost.prototype;
+
+let nodes: FleetNodes;
+let aheadMs: number;
+
+const sendJson = (to: string, body: object) => nodes.isolate().sendJson("POST", to, body);
+
+/** Each batch fills a volume. Returns the position of the batch, or the status of its refusal. */
+async function send(seq: number): Promise<string> {
+  const tuple = { "Producer-Id": "sensor", "Producer-Epoch": "0", "Producer-Seq": `${seq}` };
+  const body = JSON.stringify({ records: [{ data: ".".repeat(700) }] });
+  const { status, json } = await nodes.isolate().append("a", body, tuple);
+  return status < 300 ? `${json.duplicate ? "was at" : "at"} ${json.start}` : `${status}`;
+}
+
+async function lead(node: number): Promise<void> {
+  await sendJson("/v1/clusters/main/leader", { node });
+  nodes.fleet.pass(300);
+  expect(nodes.fleet.node(`main/${node}`).status()?.role).toBe("leader");
+}
+
+/** Makes the nodes compact, without a trim of the log. */
+async function compact(): Promise<void> {
+  await nodes.isolate().send("PUT", "/v1/logs/other");
+  await nodes.isolate().send("DELETE", "/v1/logs/other");
+  nodes.fleet.pass(12_000);
+}
+
+/** Three batches are trimmed. Their producer's last row stays. */
+beforeEach(async () => {
+  aheadMs = 0;
+  vi.spyOn(FakeHost.prototype, "now").mockImplementation(function (this: FakeHost) {
+    return now.call(this) + aheadMs;
+  });
+  const archive = { ...options.archive, volumeBytes: 600, partBytes: 600 };
+  nodes = new FleetNodes({ archive }, new MemoryBucket());
+  await nodes.isolate().sendJson("PUT", path, { archive: { after_bytes: 1 } });
+  for (const seq of [0, 1, 2]) await send(seq);
+  await sendJson(`${path}/trim`, { before: 3 });
+  nodes.fleet.pass(12_000);
+});
+
+test("a producer whose records are trimmed is known for seven days, and no longer, although its row is still there", async () => {
+  aheadMs = PRODUCER_MEMORY_MS - 60_000;
+  expect(await send(2)).toBe("was at 2");
+  aheadMs = PRODUCER_MEMORY_MS;
+  expect([await send(3), await send(0), await send(1), await send(2)]).toEqual([
+    "409",
+    "at 3",
+    "at 4",
+    "at 5",
+  ]);
+});
+
+describe("a forgotten producer that begins again, while only some members have removed its row,", () => {
+  beforeEach(async () => {
+    aheadMs = PRODUCER_MEMORY_MS;
+    await sendJson(`${path}/fence`, { token: "writer" });
+    await compact();
+    await sendJson("/v1/clusters/main/members", { add: [{ region: "eeur" }], remove: [3] });
+    nodes.fleet.pass(15_000);
+    await lead(4);
+    const query = "SELECT count(*) AS batches FROM entries WHERE producer = 'sensor'";
+    const held = [1, 4].map((id) => nodes.fleet.host(`main/${id}`).database.sql.exec(query).one().batches);
+    expect(held).toEqual([1, 0]);
+  });
+
+  test("has each batch stored, whichever member leads", async () => {
+    expect(await send(0)).toBe("at 3");
+    await lead(1);
+    expect([await send(1), await send(2), await send(2)]).toEqual(["at 4", "at 5", "was at 5"]);
+  });
+
+  test("has its retry recognized after the batch was archived", async () => {
+    expect(await send(0)).toBe("at 3");
+    await nodes.isolate().appendRecords("a", { data: ".".repeat(700) });
+    nodes.fleet.pass(25_000);
+    await lead(1);
+    expect(await send(0)).toBe("was at 3");
+  });
+
+  test("is known to a member that got only its second batch, in a snapshot", async () => {
+    nodes.down.add("main/1");
+    expect([await send(0), await send(1)]).toEqual(["at 3", "at 4"]);
+    await sendJson(`${path}/trim`, { before: 5 });
+    await compact();
+    nodes.down.clear();
+    nodes.fleet.pass(5_000);
+    await lead(1);
+    expect([await send(1), await send(2)]).toEqual(["was at 4", "at 5"]);
+  });
+});
