@@ -85,6 +85,16 @@ describe("a damaged row", () => {
     expect([rowsOf(trio, 1), rowsOf(trio, 2)]).toEqual([before, before]);
   });
 
+  it("is repaired by the next member if the first one has removed it, because this node may still have to send it", () => {
+    const trio = filled();
+    const before = rowsOf(trio, 1);
+    trio.database(2).sql.exec("DELETE FROM entries WHERE idx = 20");
+    damage(trio, 1, 20);
+    beat(trio);
+    expect(rowsOf(trio, 1)).toEqual(before);
+    expect(scrubbed(trio, 1)).toEqual({ damagedRows: 0, repairedRows: 1 });
+  });
+
   it("is left alone if the others have removed it, because nobody reads it any more", () => {
     const trio = filled();
     for (const id of [1, 3]) trio.database(id).sql.exec("DELETE FROM entries WHERE idx = 20");

@@ -114,7 +114,7 @@ export class Scrubber {
     return membersOf(configuration).filter((member) => member !== id);
   }
 
-  /** Asks one member after the other, until one gives an intact copy or has removed the row. */
+  /** Asks one member after the other, until one gives an intact copy. */
   #askFor(index: Index, [member, ...others]: readonly NodeId[]): void {
     if (member === undefined) return;
     const { host, enter } = this.#parts;
@@ -129,16 +129,17 @@ export class Scrubber {
     );
   }
 
-  /** Repairs a row with another member's `copy`, which is null if that member has removed the row. False: the copy does not help. */
+  /** Repairs a row with another member's `copy`, which is null if that member has removed the row. False: the row is still damaged. */
   #settle(index: Index, copy: Entry | null): boolean {
     const isRepaired = copy !== null && this.#parts.storage.repair(copy);
     const isNeedless = copy === null || hasLostRecords(copy);
     if (!isRepaired && !isNeedless) return false;
     if (isRepaired) this.#parts.splits.repaired();
-    if (!this.#damaged.delete(index)) return true;
-    if (isRepaired) this.repaired += 1;
-    else this.#needless.add(index);
-    return true;
+    const wasKnown = this.#damaged.delete(index) || this.#needless.delete(index);
+    if (wasKnown && isRepaired) this.repaired += 1;
+    else if (wasKnown) this.#needless.add(index);
+    // This node may keep a needless row for long, and can't pass its log on meanwhile. So the next member is asked too.
+    return isRepaired;
   }
 }
 

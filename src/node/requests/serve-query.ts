@@ -4,6 +4,7 @@ import { isEnd } from "../../transport/answers.ts";
 import { costMs, resultCostMs } from "../../transport/pace.ts";
 import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../transport/protocol.ts";
 import { PartsMissing } from "../archive/reading.ts";
+import { isForRepair } from "../groups/splits.ts";
 import {
   awaitTurn,
   confirm,
@@ -33,8 +34,9 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
   const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
   if (request.consistency === "local") {
     // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always a committed
-    // entry after the snapshot, because compaction leaves the last entries.
-    answerFrom(toIndex(Math.max(parts.raft.state.snapshot.index + 1, request.minIndex)));
+    // entry after the snapshot, because compaction leaves the last entries. A repair can't wait: the next commit may need it.
+    const known = isForRepair(request.query) ? 0 : parts.raft.state.snapshot.index + 1;
+    answerFrom(toIndex(Math.max(known, request.minIndex)));
   } else if (parts.raft.state.role.name === "leader") {
     confirm(parts, toIndex(0), context.ticket, answerFrom);
   } else {
