@@ -240,6 +240,8 @@ export class Node {
       this.#member !== null &&
       (own === undefined || own.recoveryTerm === request.identity.origin?.recoveryTerm);
     const isWiped = this.#boot === null && request.isSplit;
+    // An old instance of this object does not know that a newer one was set up.
+    if (isWiped) this.#host.storage.assertCurrent();
     // A node of another plan has no rows of this one. It may have lost them, and then have got a late call of that plan.
     if (isWiped || (!isOfGroup && !this.prepare(request.identity)))
       answer({ kind: "found", state: "absent", upTo: 0 });

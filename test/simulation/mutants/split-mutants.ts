@@ -222,4 +222,18 @@ export const splitMutants: readonly SplitMutant[] = [
     fault: "snapshot.index",
     seed: 324,
   },
+  {
+    name: "split: an old instance of a new node says that it is empty",
+    file: "src/node/node.ts",
+    original: "if (isWiped) this.#host.storage.assertCurrent();",
+    fault: "",
+    seed: 3508083,
+  },
+  {
+    name: "split: the copy of a damaged row waits for the next commit",
+    file: "src/node/requests/serve-query.ts",
+    original: "isForRepair(request.query) ? 0 : ",
+    fault: "",
+    seed: 3404503,
+  },
 ];
