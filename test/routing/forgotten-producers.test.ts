@@ -86,15 +86,21 @@ describe("a forgotten producer that begins again, while only some members have r
     await lead(1);
     expect(await send(0)).toBe("was at 3");
   });
+});
 
-  test("is known to a member that got only its second batch, in a snapshot", async () => {
-    nodes.down.add("main/1");
-    expect([await send(0), await send(1)]).toEqual(["at 3", "at 4"]);
-    await sendJson(`${path}/trim`, { before: 5 });
-    await compact();
-    nodes.down.clear();
-    nodes.fleet.pass(5_000);
-    await lead(1);
-    expect([await send(1), await send(2)]).toEqual(["was at 4", "at 5"]);
-  });
+test("a producer that begins again is known to a member that gets only its second batch, while a fork keeps its old row", async () => {
+  await send(3);
+  expect((await nodes.isolate().sendJson("PUT", "/v1/logs/b", { fork: { source: "a" } })).status).toBe(201);
+  await sendJson(`${path}/trim`, { before: 4 });
+  nodes.fleet.pass(12_000);
+  aheadMs = PRODUCER_MEMORY_MS;
+  nodes.down.add("main/3");
+  expect([await send(0), await send(1)]).toEqual(["at 4", "at 5"]);
+  await nodes.isolate().appendRecords("a", { data: ".".repeat(700) });
+  nodes.fleet.pass(25_000);
+  await compact();
+  nodes.down.clear();
+  nodes.fleet.pass(5_000);
+  await lead(3);
+  expect([await send(1), await send(2)]).toEqual(["was at 5", "at 7"]);
 });
