@@ -322,21 +322,26 @@ describe("a backup", () => {
     await Promise.all([first?.create(), second?.create(), side?.create()]);
     await first?.append(["one", "two", "three"].map((data) => ({ data })));
     await side?.append({ data: "not for it" });
-    const settings = { pattern: "jobs/*", logs: ["side"], wakeLog: "wakes", lease: "1m" } as const;
+    const settings = { pattern: "jobs/*", logs: ["side", "jobs/4"], wakeLog: "wakes", lease: "1m" } as const;
     const worker = client.subscription("worker");
     await worker.create({ ...settings, from: { "jobs/1": 2 } });
     await worker.unlink("side");
+    // It has no log yet, so the next wake drops its link. The pattern still matches it.
+    await worker.unlink("jobs/4");
     await worker.link(["extra"]);
     await client.subscription("taken").create({ ...settings, logs: ["first"] });
     // Its wake does not know the records that come now.
     await worker.claim("me");
     await second?.append({ data: "later" });
+    await client.log("jobs/4").create();
+    await client.log("jobs/4").append({ data: "later" });
+    expect((await worker.get()).logs.map(({ name }) => name)).not.toContain("jobs/4");
     await run("backup", path("woken"));
 
     // What comes from a file is no news.
     await run("restore", path("woken"), "--log", "jobs/1", "--as", "jobs/3");
     const news = await client.subscription("taken").claim("me");
-    expect(news?.logs.map(({ name }) => name)).toEqual(["jobs/2"]);
+    expect(news?.logs.map(({ name }) => name)).toEqual(["jobs/2", "jobs/4"]);
 
     await run("clusters", "create", "awake");
     expect(await run("restore", path("woken"), "--cluster", "awake")).toContain("only with --subscriptions");
@@ -357,8 +362,14 @@ describe("a backup", () => {
     expect(wake?.logs).toEqual([
       expect.objectContaining({ name: "jobs/1", from: 2, until: 3 }),
       expect.objectContaining({ name: "jobs/2", from: 0, until: 1 }),
+      expect.objectContaining({ name: "jobs/4", from: 0, until: 1 }),
     ]);
-    expect((await restored.get()).logs.map(({ name }) => name)).toEqual(["extra", "jobs/1", "jobs/2"]);
+    expect((await restored.get()).logs.map(({ name }) => name)).toEqual([
+      "extra",
+      "jobs/1",
+      "jobs/2",
+      "jobs/4",
+    ]);
     const wrong = await program.run("restore", path("woken"), "--subscriptions", "--log", "first");
     expect(wrong).toMatchObject({ code: 2, stderr: expect.stringContaining("--subscriptions") });
   });

@@ -12,6 +12,7 @@ import { isProblem, TimberlineError } from "../../client/errors.ts";
 import type { Subscription, SubscriptionSettings } from "../../client/subscription.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { isIncomplete } from "../../log/state.ts";
+import { matchesGlob } from "../../streams/subscriptions/glob.ts";
 import {
   decodeSubscription,
   type Link,
@@ -172,10 +173,13 @@ async function make(
   links: readonly Link[],
   logs: LogsByName,
 ): Promise<void> {
+  const { pattern, streams } = configuration;
   const from = new Map(links.map((link) => [link.path, firstOpen(link, logs.get(link.path))]));
   // The settings still name logs that were unlinked later. Keep the settings: a program may send them at each start.
-  const unlinked = configuration.streams.filter((path) => !from.has(path));
-  for (const path of unlinked) from.set(path, logs.get(path)?.tail ?? 0);
+  const unlinked = streams.filter((path) => !from.has(path));
+  // If the pattern matches such a log, it stays linked. It had no cursor, so none of its records is done.
+  for (const path of unlinked)
+    if (pattern === null || !matchesGlob(pattern, path)) from.set(path, logs.get(path)?.tail ?? 0);
   await subscription.create({ ...settingsOf(configuration), from: Object.fromEntries(from) });
   for (const path of unlinked) await subscription.unlink(path);
 }

@@ -3,6 +3,7 @@ import { logName } from "../../http/parameters.ts";
 import { formatOffset } from "../../http/stream-offset.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
+import { isWild, literalPrefix } from "./glob.ts";
 import type { SubscriptionConfiguration } from "./state.ts";
 
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };
@@ -137,42 +138,4 @@ export function isStreamPath(path: string): boolean {
 function isPathPattern(pattern: string): boolean {
   const segments = pattern.split("/").map((segment) => (isWild(segment) ? "any" : segment));
   return isStreamPath(segments.join("/"));
-}
-
-/**
- * Whether a stream's path matches a pattern (Durable Streams §6.2): `*` is one segment, `**` zero or more, and any other segment
- * matches itself. After a mismatch only the last `**` takes one more segment, so no pattern takes long.
- */
-export function matchesGlob(pattern: string, path: string): boolean {
-  const wanted = pattern.split("/");
-  const segments = path.split("/");
-  let [place, skip, skippedTo] = [0, -1, 0];
-  for (let at = 0; at < segments.length; ) {
-    if (wanted[place] === "**") {
-      skip = place++;
-      skippedTo = at;
-    } else if (wanted[place] === "*" || wanted[place] === segments[at]) {
-      place += 1;
-      at += 1;
-    } else if (skip === -1) return false;
-    else {
-      place = skip + 1;
-      at = ++skippedTo;
-    }
-  }
-  return wanted.slice(place).every((segment) => segment === "**");
-}
-
-/** The prefix of all matching paths. */
-export function literalPrefix(pattern: string): string {
-  const segments = pattern.split("/");
-  const wild = segments.findIndex(isWild);
-  if (wild === -1) return pattern;
-  const literal = segments.slice(0, wild).join("/");
-  return segments[wild] === "*" && wild > 0 ? `${literal}/` : literal;
-}
-
-/** Whether a segment of a pattern is a wildcard. */
-function isWild(segment: string): boolean {
-  return segment === "*" || segment === "**";
 }

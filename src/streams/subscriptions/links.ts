@@ -1,5 +1,6 @@
 import type { Problem } from "../../http/problem.ts";
-import { isStreamPath, matchesGlob } from "./configuration.ts";
+import { isStreamPath } from "./configuration.ts";
+import { matchesGlob } from "./glob.ts";
 import type { Link, Subscription, SubscriptionConfiguration } from "./state.ts";
 
 /** The bounds of a stream, as sequence numbers. Its records run from `earliest` up to, but not including, `tail`. */

@@ -3,7 +3,7 @@ import { slotOf } from "../../log/slot.ts";
 import { inEach } from "../../routing/visit.ts";
 import { costMs, type Pace, resultCostMs } from "../../transport/pace.ts";
 import type { Names } from "../../transport/protocol.ts";
-import { literalPrefix } from "./configuration.ts";
+import { literalPrefix } from "./glob.ts";
 import type { GroupReader } from "./group-reader.ts";
 import type { ChangedLogs } from "./known.ts";
 import { type EndsByPath, hasRoomAgain, isMatched, isPending, type Look, type StreamEnds } from "./links.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { literalPrefix, matchesGlob } from "../../../src/streams/subscriptions/configuration.ts";
+import { literalPrefix, matchesGlob } from "../../../src/streams/subscriptions/glob.ts";
 
 test.each([
   ["events/abc", "events/abc", true],
