@@ -54,6 +54,11 @@ export function firstLinks(
   return sorted(paths.map((path) => linkAtTail(path, explicit.has(path), ends.get(path))));
 }
 
+/** Whether a stream has records of its own, restored or new, that can still be read. */
+export function hasRecords(ends: StreamEnds | undefined): boolean {
+  return ends !== undefined && ends.tail > Math.max(ends.start, ends.earliest);
+}
+
 /** Links streams by name, at their tails if they are not linked yet (§6.4). */
 export function linked(subscription: Subscription, paths: readonly string[], ends: EndsByPath): Subscription {
   const added = new Set(paths);
@@ -81,21 +86,23 @@ export function unlinked(subscription: Subscription, path: string): Subscription
  */
 export function relinked(subscription: Subscription, look: Look): Subscription {
   const { ends, found, isWhole, linksMax } = look;
+  const { lacksRoom } = subscription;
   const there = kept(subscription, look).map((link) => inPresentLife(link, ends.get(link.path)));
   const fresh = found.flatMap((path) => {
     const stream = ends.get(path);
     if (stream === undefined) return [];
-    const link = linkAt(path, false, stream, stream.fresh);
+    const link = linkAt(path, false, stream, lacksRoom === "since-creation" ? stream.start : stream.fresh);
     return isPending(link, stream) ? [link] : [];
   });
   const room = Math.max(0, linksMax - there.length);
   const links = fresh.length === 0 ? there : sorted([...there, ...fresh.slice(0, room)]);
-  return { ...subscription, links, lacksRoom: fresh.length > room || (subscription.lacksRoom && !isWhole) };
+  const areAllLinked = isWhole && fresh.length <= room;
+  return { ...subscription, links, lacksRoom: areAllLinked ? false : lacksRoom || fresh.length > room };
 }
 
 /** Whether streams were left out for lack of room, and there is room now. */
 export function hasRoomAgain(subscription: Subscription, look: Look): boolean {
-  return subscription.lacksRoom && kept(subscription, look).length < look.linksMax;
+  return subscription.lacksRoom !== false && kept(subscription, look).length < look.linksMax;
 }
 
 /** The links of streams that exist or may exist, or that were linked by name. */

@@ -154,6 +154,7 @@ export class Registry {
       await this.#reload(subscription.id);
       return false;
     }
+    if (subscription.lacksRoom) warnOfNoRoom(subscription.id);
     this.#learn({ subscription, version });
     this.#note();
     return true;
@@ -198,10 +199,7 @@ export class Registry {
     const written = await this.#put(subscription, version);
     if (written === null) await this.#reload(id);
     else {
-      if (subscription.lacksRoom && !known.stored.subscription.lacksRoom)
-        console.warn(
-          `the subscription ${id} matches more streams than it may have: some of them cause no wakes`,
-        );
+      if (subscription.lacksRoom && !known.stored.subscription.lacksRoom) warnOfNoRoom(id);
       known.learn({ subscription, version: written });
     }
     this.arm(known);
@@ -250,7 +248,7 @@ export class Registry {
   }
 
   #hasGainedRoom(subscription: Subscription): boolean {
-    return subscription.lacksRoom && subscription.links.length < this.linksMax(subscription);
+    return subscription.lacksRoom !== false && subscription.links.length < this.linksMax(subscription);
   }
 
   /** Notes the delays and owners, so that `GET /metrics` reads no subscription and wakes no sleeping cluster. */
@@ -286,6 +284,10 @@ export class Registry {
   #forget(known: KnownSubscription): void {
     if (this.find(known.id) === known) this.#known.delete(known.id);
   }
+}
+
+function warnOfNoRoom(id: string): void {
+  console.warn(`the subscription ${id} matches more streams than it may have: some of them cause no wakes`);
 }
 
 /** Runs the tasks with the same key one after the other, even if one of them fails. */

@@ -3,7 +3,7 @@ import type { Quota } from "../../log/documents.ts";
 import { costMs } from "../../transport/pace.ts";
 import { configurationHash, LINKS_MAX, PREFIX_LINKS_MAX, SUBSCRIPTIONS_MAX } from "./configuration.ts";
 import type { WorkParts } from "./deliveries.ts";
-import { firstLinks, isMatched, type Look, linked, unlinked } from "./links.ts";
+import { firstLinks, hasRecords, isMatched, type Look, linked, unlinked } from "./links.ts";
 import type { AckOperation, Creation, Operation, OperationReply, WakeRequest } from "./operation.ts";
 import type { ackOutput, claimOutput } from "./output.ts";
 import { notFound, Refusal } from "./refusal.ts";
@@ -90,7 +90,7 @@ export class Operations {
     const { id, prefix, limits, configuration, streamRoot } = creation;
     const quotas = await this.#quotasOf(creation);
     this.#assertRoom(creation, quotas);
-    const links = await this.#firstLinks(creation);
+    const { links, lacksRoom } = await this.#firstLinks(creation);
     await this.#markGroups(prefix);
     this.#assertFits(creation, links);
     // Other creations may have taken the room meanwhile.
@@ -98,7 +98,7 @@ export class Operations {
     const subscription: Subscription = {
       ...{ id, prefix, configuration, streamRoot, links, ...(limits && { limits }) },
       ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#parts.around.now() },
-      ...{ lacksRoom: false, generation: 0, wake: null, retry: null },
+      ...{ lacksRoom, generation: 0, wake: null, retry: null },
     };
     if (!(await this.#registry.add(subscription))) return null;
     this.#lookSoon(id);
@@ -136,17 +136,27 @@ export class Operations {
   }
 
   /** With `acks`, the acknowledged streams are linked first. Other matching streams that do not fit are left for later looks. */
-  async #firstLinks(creation: Creation): Promise<readonly Link[]> {
+  async #firstLinks(creation: Creation): Promise<Pick<Subscription, "links" | "lacksRoom">> {
     const { configuration, prefix, acks } = creation;
     const listed = (acks ?? []).map(({ stream }) => stream);
     const matching = await this.#parts.streams.matching(prefix, configuration);
-    const streams = [...configuration.streams, ...listed.filter((path) => !isMatched(configuration, path))];
-    const ends = await this.#parts.streams.ends(prefix, [...new Set([...streams, ...listed, ...matching])]);
-    if (!acks) return firstLinks(configuration, { found: matching, ends });
+    const named = new Set([
+      ...configuration.streams,
+      ...listed.filter((path) => !isMatched(configuration, path)),
+    ]);
+    const ends = await this.#parts.streams.ends(prefix, [...new Set([...named, ...listed, ...matching])]);
+    if (!acks) return { links: firstLinks(configuration, { found: matching, ends }), lacksRoom: false };
     const there = acks.filter(({ stream }) => ends.has(stream));
-    const room = Math.max(0, this.#registry.linksMax(creation) - streams.length);
-    const found = [...new Set([...there.map(({ stream }) => stream), ...matching])].slice(0, room);
-    return begun(firstLinks({ ...configuration, streams }, { found, ends }), there, ends);
+    const room = Math.max(0, this.#registry.linksMax(creation) - named.size);
+    const others = [...new Set([...there.map(({ stream }) => stream), ...matching])].filter(
+      (path) => !named.has(path),
+    );
+    const links = firstLinks(
+      { ...configuration, streams: [...named] },
+      { found: others.slice(0, room), ends },
+    );
+    const isWorkLeftOut = others.slice(room).some((path) => hasRecords(ends.get(path)));
+    return { links: begun(links, there, ends), lacksRoom: isWorkLeftOut ? "since-creation" : false };
   }
 
   /** Links more streams, at their tails (§6.4). */

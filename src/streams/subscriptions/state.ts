@@ -30,8 +30,11 @@ export interface Subscription {
   /** The URL of the stream root, as the creator reached it. Callbacks go below it. */
   readonly streamRoot: string;
   readonly links: readonly Link[];
-  /** Some matching streams with records do not fit among the links. These streams cause no wakes. */
-  readonly lacksRoom: boolean;
+  /**
+   * Some matching streams with records do not fit among the links. These streams cause no wakes. `since-creation`: it was to begin
+   * with their first records, so even their restored records are pending.
+   */
+  readonly lacksRoom: boolean | "since-creation";
   /** Counts wakes (§7.3). */
   readonly generation: number;
   /** Null while it is idle. */

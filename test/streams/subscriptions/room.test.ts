@@ -1,4 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
+import { formatOffset } from "../../../src/http/stream-offset.ts";
+import { plainState } from "../../../src/log/state.ts";
+import { type RestoreStep, toSeq } from "../../../src/log/types.ts";
 import {
   LINKS_MAX,
   PREFIX_LINKS_MAX,
@@ -6,6 +9,7 @@ import {
 } from "../../../src/streams/subscriptions/configuration.ts";
 import { subscriptionOf as shownOf } from "../../../src/streams/subscriptions/view.ts";
 import { Pace } from "../../../src/transport/pace.ts";
+import { appendTo } from "../../storage/fixture.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 import { STREAM_ROOT, Stage } from "./stage.ts";
 
@@ -13,10 +17,33 @@ const WAKE = "wake/pool";
 const warn = vi.spyOn(console, "warn").mockImplementation(() => undefined);
 let stage: Stage;
 
+const numbered = (count: number) => Array.from({ length: count }, (_, i) => `s/${i}`);
+
 /** A subscription with this many links by name, and a pattern. */
-async function filled(count: number): Promise<void> {
-  const streams = Array.from({ length: count }, (_, i) => `s/${i}`);
-  await stage.put("sub", { type: "pull-wake", pattern: "events/*", streams, wake_stream: WAKE });
+function filled(count: number, more: object = {}) {
+  const streams = numbered(count);
+  return stage.put("sub", { type: "pull-wake", pattern: "events/*", streams, wake_stream: WAKE, ...more });
+}
+
+/** Brings back a stream with two records, as from a backup. */
+async function restore(name: string): Promise<void> {
+  const [start, tail] = [toSeq(0), toSeq(2)];
+  const { records } = appendTo(name, { count: 2 });
+  const state = plainState(start, 0);
+  const steps: readonly RestoreStep[] = [
+    { kind: "begin", start, beyond: start, createdAt: 0, contentType: null, fork: null },
+    { kind: "batch", start, count: 2, records, timestamp: 0, producer: null },
+    { kind: "finish", tail, state, timestamp: 0, producer: null, deleted: false },
+  ];
+  for (const step of steps) await stage.backing.command({ kind: "restore", name, from: "file", step });
+  stage.subscriptions.tell([name]);
+}
+
+/** Unlinks a stream, and returns the links of the pattern once the subscription has used the room. */
+async function afterUnlinking(path: string) {
+  await stage.operate({ kind: "unlink", id: "sub", path });
+  await stage.pass(1_000);
+  return (await stage.stored("sub")).links.filter(({ isExplicit }) => !isExplicit);
 }
 
 const remove = async (name: string) => {
@@ -134,6 +161,43 @@ describe("a stream for which there is no room among the links", () => {
       expect((await stage.stored("sub")).wake).toMatchObject({ stream: "events/b" }),
     );
     expect((await stage.stored("sub")).lacksRoom).toBe(false);
+  });
+});
+
+describe("a subscription that is told what is done", () => {
+  it("gets the restored records of a stream that had no room at first, and of no later one", async () => {
+    await restore("events/a");
+    const { body } = await filled(LINKS_MAX, { acks: [] });
+    expect(body).toMatchObject({ streams_complete: false });
+    expect(warn).toHaveBeenCalledOnce();
+    await stage.pass(1_000);
+    stage.evict();
+    expect(await afterUnlinking("s/0")).toMatchObject([{ path: "events/a", acked: 0, tail: 2 }]);
+    await restore("events/b");
+    await stage.operate({ kind: "unlink", id: "sub", path: "s/1" });
+    await stage.operate({ kind: "claim", id: "sub", worker: "w" });
+    const { links, lacksRoom } = await stage.stored("sub");
+    expect(links.map(({ path }) => path)).not.toContain("events/b");
+    expect(lacksRoom).toBe(false);
+  });
+
+  it("gets no restored records just because it lacks room later", async () => {
+    await stage.create("events/b");
+    expect((await filled(LINKS_MAX, { acks: [] })).body).toMatchObject({ streams_complete: true });
+    await stage.append("events/b");
+    await untilIncomplete();
+    await restore("events/a");
+    expect(await afterUnlinking("s/0")).toMatchObject([{ path: "events/b" }]);
+  });
+
+  it("needs one link for a stream that is named, listed and matched", async () => {
+    await stage.append("events/a");
+    await stage.append("events/b");
+    const streams = ["events/a", ...numbered(LINKS_MAX - 2)];
+    const acks = [...streams, "events/b"].map((stream) => ({ stream, offset: formatOffset(1) }));
+    const { status, body } = await filled(0, { streams, acks });
+    expect([status, body]).toMatchObject([201, { streams_complete: true }]);
+    expect((await stage.stored("sub")).links).toHaveLength(LINKS_MAX);
   });
 });
 
