@@ -124,23 +124,25 @@ function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
   const lastSeq = expectedSeq - 1;
   const batch = view.batch(id, tuple.id, tuple.epoch, tuple.seq);
   const { earliest, closed } = state;
-  if (batch !== null)
+  if (batch !== null && !isForgotten(batch, subject))
     return { ...appended(batch, batch.index, batch.term, lastSeq, closed), duplicate: true };
   // An epoch's batches have no gaps, so this batch was stored. Its row was removed when its records were trimmed or archived.
   const tail = view.tail(id).seq;
   return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
 }
 
-/**
- * A producer's last batch, unless the log has forgotten that producer. The rule decides this, not the row: each node removes
- * the row at another time, or never.
- */
+/** A producer's last batch that is not forgotten. A producer that has begun again has it after a forgotten one with a higher tuple. */
 function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | null {
   const { life, view } = subject;
-  const last = view.lastBatch(life.id, id);
-  if (last === null || last.start + last.count > life.state.earliest) return last;
-  return last.timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS ? null : last;
+  let last = view.lastBatch(life.id, id);
+  while (last !== null && isForgotten(last, subject)) last = view.lastBatch(life.id, id, last.index);
+  return last;
 }
+
+/** Whether a batch is trimmed, and older than the log's memory. Its row can't tell: each node removes it at another time, or never. */
+const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
+  start + count <= subject.life.state.earliest &&
+  timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS;
 
 /** The batch that closed the log is known even if its row is gone. */
 const closing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple | null =>

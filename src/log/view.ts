@@ -62,9 +62,9 @@ export interface LogView {
   batchAt(log: LogId, seq: number): BatchMark | null;
   /** At most `limit` volumes of this life, in order. They begin with the first volume that ends after record `from`. */
   volumes(log: LogId, from: number, limit: number): readonly Volume[];
-  /** The newest batch of a producer by (epoch, seq). */
-  lastBatch(log: LogId, producer: string): ProducerBatch | null;
-  /** The batch of a producer with this epoch and seq. */
+  /** The last batch of a producer by (epoch, seq), among the entries after `after`. */
+  lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null;
+  /** The newest batch of a producer with this epoch and seq. A producer that was forgotten uses its numbers again. */
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
   document(log: LogId, key: string): Document | null;
   /** When a document was last set or removed, ms since the epoch; 0: never. */

@@ -1,5 +1,5 @@
 import { encodeLogEntry } from "../log/entry-codec.ts";
-import type { LogId, ProducerTuple, Seq } from "../log/types.ts";
+import type { LogId, Seq } from "../log/types.ts";
 import type { LogView } from "../log/view.ts";
 import { createEntry } from "../raft/messages.ts";
 import type { Entry, Index } from "../raft/types.ts";
@@ -197,7 +197,7 @@ export class CompactedRows {
       .exec<EmptiedRow & { readonly isState: number; readonly isReplaced: number }>(
         `SELECT ${emptiedColumns}, name IS NOT NULL AS isState, EXISTS (
            SELECT 1 FROM entries AS later
-           WHERE later.log = it.log AND later.producer = it.producer AND later.idx <= ?4
+           WHERE later.log = it.log AND later.producer = it.producer AND +later.idx > it.idx AND later.idx <= ?4
              AND (later.producer_epoch, later.producer_seq) > (it.producer_epoch, it.producer_seq)) AS isReplaced
          FROM entries AS it WHERE ${isUnread} AND start >= ?5 AND count > 0 ORDER BY start ${limitTo(1)}`,
         rowsMax,
@@ -258,16 +258,6 @@ function emptyRow(sql: Sql, { idx, term, id, epoch, seq, ...rest }: EmptiedRow):
   const { data, checksum } = createEntry(idx, term, "command", left);
   const update = `UPDATE entries SET data = ?, checksum = ?, swept = ${EMPTIED} WHERE idx = ?`;
   sql.exec(update, data, checksum, idx);
-}
-
-/**
- * Takes a producer off its batches with this tuple or a higher one, before a new batch gets the tuple. They are from before the log
- * forgot the producer, and would count as newer. If the new batch is never committed, the producer is still forgotten.
- */
-export function forgetFrom(sql: Sql, log: LogId, { id, epoch, seq }: ProducerTuple): void {
-  const update = `UPDATE entries SET producer = NULL, swept = nullif(swept, ${EMPTIED})
-                  WHERE log = ? AND producer = ? AND (producer_epoch, producer_seq) >= (?, ?)`;
-  sql.exec(update, log, id, epoch, seq);
 }
 
 /** Up to which record the batches of a log have lost their records, or are gone. */

@@ -73,17 +73,18 @@ export class SqliteView implements LogView {
     return Array.from(rows, (row) => toVolumeOf(toEntry(row)));
   }
 
-  lastBatch(log: LogId, producer: string): ProducerBatch | null {
+  lastBatch(log: LogId, producer: string, after = 0): ProducerBatch | null {
     const query = `
-      SELECT ${batchColumns} FROM entries WHERE log = ? AND producer = ? AND idx <= ?
+      SELECT ${batchColumns} FROM entries WHERE log = ? AND producer = ? AND +idx > ? AND idx <= ?
       ORDER BY producer_epoch DESC, producer_seq DESC LIMIT 1`;
-    return firstRow(this.#sql, query, log, producer, this.#upTo);
+    return firstRow(this.#sql, query, log, producer, after, this.#upTo);
   }
 
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null {
     const query = `
       SELECT ${batchColumns} FROM entries
-      WHERE log = ? AND producer = ? AND producer_epoch = ? AND producer_seq = ? AND idx <= ?`;
+      WHERE log = ? AND producer = ? AND producer_epoch = ? AND producer_seq = ? AND idx <= ?
+      ORDER BY idx DESC LIMIT 1`;
     return firstRow(this.#sql, query, log, producer, epoch, seq, this.#upTo);
   }
 

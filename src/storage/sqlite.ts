@@ -17,7 +17,7 @@ import { type Database, firstRow, firstValue } from "./database.ts";
 import { removeDeadRows } from "./dead.ts";
 import { assertNoGap, hasLostRecords, lastIndexAfter, PLAIN, toLogEntry } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
-import { CompactedRows, emptyAgain, forgetFrom, readDeadBytes, withoutState } from "./sqlite-dead.ts";
+import { CompactedRows, emptyAgain, readDeadBytes, withoutState } from "./sqlite-dead.ts";
 import {
   type EntryRow,
   entryColumns,
@@ -109,9 +109,9 @@ export class SqliteStorage extends SqliteReads implements Storage {
     if (hardState !== null) updateHardState(this.sql, hardState);
     if (sleep !== null && !voidsMark(persist)) updateSleep(this.sql, sleep, persist.notes ?? null);
     if (truncateFrom !== null) this.#truncate(truncateFrom);
-    for (const row of snapshot?.rows ?? []) this.#insert(row, true);
+    for (const row of snapshot?.rows ?? []) this.#insert(row);
     if (snapshot !== null) updateSnapshot(this.sql, snapshot.mark);
-    for (const entry of append) this.#insert(entry, false);
+    for (const entry of append) this.#insert(entry);
     this.#lastIndex = lastIndex;
   }
 
@@ -122,11 +122,8 @@ export class SqliteStorage extends SqliteReads implements Storage {
     this.sql.exec("DELETE FROM entries WHERE idx >= ?", from);
   }
 
-  /** `isOfSnapshot`: rows before this one may be missing, and among them a producer's first batch. */
-  #insert(entry: Entry, isOfSnapshot: boolean): void {
+  #insert(entry: Entry): void {
     const logged = toLogEntry(entry);
-    if (logged !== null && "producer" in logged && logged.producer !== null)
-      if (isOfSnapshot || logged.producer.seq === 0) forgetFrom(this.sql, logged.log, logged.producer);
     const { index } = entry;
     const insertWith = (statement: string, ...bindings: readonly number[]): void =>
       this.#asOne(() => {

@@ -103,7 +103,7 @@ export class RecentLogs implements LogView {
   #term: Term = 0;
   readonly #lives = new Map<string, Life>();
   readonly #tails = new Map<LogId, Tail>();
-  /** The newest batch of each producer, by its log and id. */
+  /** The last batch of each producer, by its log and id. */
   readonly #batches = new Map<string, ProducerBatch>();
 
   constructor(at: Viewpoint, storage: Storage, rememberedMax = 2_000) {
@@ -120,7 +120,8 @@ export class RecentLogs implements LogView {
     return this.#recall(this.#tails, log, () => this.#rows.tail(log));
   }
 
-  lastBatch(log: LogId, producer: string): ProducerBatch | null {
+  lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null {
+    if (after !== undefined) return this.#rows.lastBatch(log, producer, after);
     return this.#recall(this.#batches, keyOf(log, producer), () => this.#rows.lastBatch(log, producer));
   }
 
