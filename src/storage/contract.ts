@@ -42,7 +42,10 @@ export interface Storage extends LogReader {
    * whose records were removed is repaired at once, from its columns.
    */
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked;
-  /** Repairs a damaged row, if `copy` is the entry that was written to that row. True if no damaged row is left at that index. */
+  /**
+   * Repairs a damaged row, if `copy` is the entry that was written to that row. True if no damaged row is left at that index.
+   * Another entry of the same shape can pass for it, so the caller must know that `copy` is of the row's term, or that both are committed.
+   */
   repair(copy: Entry): boolean;
   /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
   placeOf(index: Index): RowPlace | null;

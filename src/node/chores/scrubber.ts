@@ -131,7 +131,10 @@ export class Scrubber {
 
   /** Repairs a row with another member's `copy`, which is null if that member has removed the row. False: the row is still damaged. */
   #settle(index: Index, copy: Entry | null): boolean {
-    const isRepaired = copy !== null && this.#parts.storage.repair(copy);
+    const { raft, storage } = this.#parts;
+    // An uncommitted row of another term is another entry. With the copy's term, the rows before it would count as the leader's.
+    if (copy !== null && index > raft.state.commitIndex && storage.term(index) !== copy.term) return false;
+    const isRepaired = copy !== null && storage.repair(copy);
     const isNeedless = copy === null || hasLostRecords(copy);
     if (!isRepaired && !isNeedless) return false;
     if (isRepaired) this.#parts.splits.repaired();

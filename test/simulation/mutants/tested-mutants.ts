@@ -33,6 +33,14 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "only an added node knows",
   },
   {
+    name: "a row that is not committed is repaired with an entry of another term",
+    file: "src/node/chores/scrubber.ts",
+    original: "storage.term(index) !== copy.term",
+    fault: "false",
+    tests: "test/routing/uncommitted-damage.test.ts",
+    named: "another term",
+  },
+  {
     name: "half of a snapshot says which volumes are obsolete",
     file: "src/node/archive/reclaimer.ts",
     original: "snapshot.index, snapshot.readableIndex, cleared",
