@@ -85,12 +85,15 @@ describe("a damaged row", () => {
     expect([rowsOf(trio, 1), rowsOf(trio, 2)]).toEqual([before, before]);
   });
 
-  it("is repaired by the next member if the first one has removed it, because this node may still have to send it", () => {
+  it("is repaired by the next member if the first one has removed it, even if that member is away at first", () => {
     const trio = filled();
     const before = rowsOf(trio, 1);
     trio.database(2).sql.exec("DELETE FROM entries WHERE idx = 20");
     damage(trio, 1, 20);
+    trio.kill(3);
     beat(trio);
+    trio.restart(3);
+    beat(trio, 120);
     expect(rowsOf(trio, 1)).toEqual(before);
     expect(scrubbed(trio, 1)).toEqual({ damagedRows: 0, repairedRows: 1 });
   });

@@ -37,8 +37,8 @@ export class Scrubber {
   /** The damaged rows that are known, and when to ask for copies of them. */
   readonly #damaged = new Map<Index, number>();
   /**
-   * Damaged rows that another member has removed, or has kept without their records. No reader needs them, and this node removes
-   * them later.
+   * Damaged rows that all other members have removed, or have kept without their records. No reader needs them, and this node
+   * removes them later.
    */
   readonly #needless = new Set<Index>();
   /** How many rows were repaired. */
@@ -114,35 +114,37 @@ export class Scrubber {
     return membersOf(configuration).filter((member) => member !== id);
   }
 
-  /** Asks one member after the other, until one gives an intact copy. */
-  #askFor(index: Index, [member, ...others]: readonly NodeId[]): void {
+  /**
+   * Asks one member after the other, until one gives an intact copy. The row is needless only if all have removed it, because this
+   * node may keep it for long, and can't pass its log on meanwhile. `isRemoved`: the members before this one have.
+   */
+  #askFor(index: Index, [member, ...others]: readonly NodeId[], isRemoved = true): void {
     if (member === undefined) return;
     const { host, enter } = this.#parts;
     host.forward(member, rowAt(index), copyTimeoutMs, (answer) =>
       enter(() => {
         // A reader can meet a row that is not committed yet. The other member then gives no copy, but has not removed it.
         const result = answer?.kind === "result" && answer.index >= index ? answer.result : null;
-        const rows = result?.kind === "rows" ? result.entries : null;
-        const copy = rows?.find((row) => row.index === index) ?? null;
-        if (rows === null || !rows.every(isIntact) || !this.#settle(index, copy)) this.#askFor(index, others);
+        const rows = result?.kind === "rows" && result.entries.every(isIntact) ? result.entries : null;
+        const copy = rows?.find((row) => row.index === index);
+        if (copy !== undefined && this.#repair(copy)) return;
+        const isRemovedByAll = isRemoved && rows !== null && (copy === undefined || hasLostRecords(copy));
+        if (others.length > 0) this.#askFor(index, others, isRemovedByAll);
+        else if (isRemovedByAll && this.#damaged.delete(index)) this.#needless.add(index);
       }),
     );
   }
 
-  /** Repairs a row with another member's `copy`, which is null if that member has removed the row. False: the row is still damaged. */
-  #settle(index: Index, copy: Entry | null): boolean {
-    const { raft, storage } = this.#parts;
+  /** Repairs a row with another member's copy. False: the row is still damaged. */
+  #repair(copy: Entry): boolean {
+    const { raft, storage, splits } = this.#parts;
+    const { index } = copy;
     // An uncommitted row of another term is another entry. With the copy's term, the rows before it would count as the leader's.
-    if (copy !== null && index > raft.state.commitIndex && storage.term(index) !== copy.term) return false;
-    const isRepaired = copy !== null && storage.repair(copy);
-    const isNeedless = copy === null || hasLostRecords(copy);
-    if (!isRepaired && !isNeedless) return false;
-    if (isRepaired) this.#parts.splits.repaired();
-    const wasKnown = this.#damaged.delete(index) || this.#needless.delete(index);
-    if (wasKnown && isRepaired) this.repaired += 1;
-    else if (wasKnown) this.#needless.add(index);
-    // This node may keep a needless row for long, and can't pass its log on meanwhile. So the next member is asked too.
-    return isRepaired;
+    if (index > raft.state.commitIndex && storage.term(index) !== copy.term) return false;
+    if (!storage.repair(copy)) return false;
+    splits.repaired();
+    if (this.#damaged.delete(index)) this.repaired += 1;
+    return true;
   }
 }
 
