@@ -1,4 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { appendBatches } from "../../src/cli/files/append-batches.ts";
+import { Connection } from "../../src/client/connection.ts";
 import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { FakeHost } from "../node/fake-host.ts";
 import { options } from "../node/leader.ts";
@@ -103,4 +105,25 @@ test("a producer that begins again is known to a member that gets only its secon
   nodes.fleet.pass(5_000);
   await lead(3);
   expect([await send(1), await send(2)]).toEqual(["was at 5", "at 7"]);
+});
+
+test("the command line goes on with a live input after a pause in which the log has forgotten it", async () => {
+  const url = "http://timberline.localhost";
+  const fetch = (to: string, { method = "GET", body = null, headers }: RequestInit) =>
+    nodes
+      .isolate()
+      .request(method, to.slice(url.length), { body, headers: headers as Record<string, string> });
+  const startedAt = Date.now();
+  vi.spyOn(Date, "now").mockImplementation(() => startedAt + aheadMs);
+  async function* input() {
+    const batch = { records: ['{"data":"line"}'], isLast: false };
+    yield batch;
+    await sendJson(`${path}/trim`, { before: 4 });
+    aheadMs = PRODUCER_MEMORY_MS + 60_000;
+    yield* [batch, batch];
+  }
+  const target = { connection: new Connection({ url, fetch }), log: "a", id: "pipe" };
+  const totals = [];
+  for await (const total of appendBatches(input(), target, true)) totals.push(total);
+  expect(totals.at(-1)).toMatchObject({ records: 3, duplicates: 0, start: 3, end: 6 });
 });

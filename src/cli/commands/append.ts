@@ -95,7 +95,8 @@ async function appendLive(
   const release = onInterrupt(() => stop.abort());
   let total = nothing;
   try {
-    for await (total of appendBatches(batchesOf(recordsIn(inputs, format, stop.signal), true), target));
+    const batches = batchesOf(recordsIn(inputs, format, stop.signal), true);
+    for await (total of appendBatches(batches, target, true));
     return total;
   } catch (error) {
     const appended = total === nothing ? "Appended nothing" : `Appended ${placeOf(total)}`;

@@ -1,8 +1,8 @@
-import { type AppendTerms, appendBatch } from "../../client/appending.ts";
+import { type AppendTerms, appendBatch, type ProducerBatch } from "../../client/appending.ts";
 import { type Connection, logPath } from "../../client/connection.ts";
 import { isProblem } from "../../client/errors.ts";
 import { readLines } from "../../client/reading.ts";
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../log/limits.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "../../log/limits.ts";
 import { Failure } from "../failure.ts";
 import { bytesIn, type Outgoing } from "./records.ts";
 
@@ -40,25 +40,35 @@ interface Batch {
   readonly isLast: boolean;
 }
 
-/** Appends batches one after the other, and gives the total after each. Throws as `appendBatch` does. */
+/** After such a pause a live input begins a new epoch, ms. The log may forget its producer soon, and then takes only a first batch. */
+const longPauseMs = PRODUCER_MEMORY_MS / 2;
+
+/**
+ * Appends batches one after the other, and gives the total after each. Unless the input `isLive`, each run gives them the same
+ * numbers. Throws as `appendBatch` does.
+ */
 export async function* appendBatches(
   batches: AsyncIterable<Batch>,
   target: AppendTarget,
+  isLive = false,
 ): AsyncGenerator<Total> {
   let total = nothing;
-  let seq = 0;
+  let batch = { id: target.id, epoch: 0, seq: 0 };
+  let sentAt = Date.now();
   for await (const { records, isLast } of batches) {
+    if (isLive && Date.now() - sentAt > longPauseMs) batch = { ...batch, epoch: batch.epoch + 1, seq: 0 };
+    sentAt = Date.now();
     const expectedSeq = target.expectedSeq === undefined ? undefined : (total.end ?? target.expectedSeq);
     const terms = { expectedSeq, close: isLast ? target.close : undefined };
-    const { start, end, closed, duplicate } = await appendOnce(records, seq, { ...target, ...terms });
+    const { start, end, closed, duplicate } = await appendOnce(records, batch, { ...target, ...terms });
     total = {
       records: total.records + records.length,
       duplicates: total.duplicates + (duplicate ? records.length : 0),
-      start: seq === 0 ? start : total.start,
+      start: total === nothing ? start : total.start,
       end,
       closed,
     };
-    seq += 1;
+    batch = { ...batch, seq: batch.seq + 1 };
     yield total;
   }
 }
@@ -66,10 +76,14 @@ export async function* appendBatches(
 /** Where a batch is, and whether an earlier run had appended it. */
 type Place = Pick<Total, "start" | "end" | "closed"> & { readonly duplicate: boolean };
 
-async function appendOnce(records: readonly string[], seq: number, target: AppendTarget): Promise<Place> {
+async function appendOnce(
+  records: readonly string[],
+  batch: ProducerBatch,
+  target: AppendTarget,
+): Promise<Place> {
   const { connection, log, id, ...options } = target;
   try {
-    const place = await appendBatch(connection, log, records, { id, epoch: 0, seq }, options);
+    const place = await appendBatch(connection, log, records, batch, options);
     const { start, end, duplicate } = place;
     // A duplicate gets the positions of the first attempt, which may have had other records.
     if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
