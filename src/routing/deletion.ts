@@ -59,7 +59,8 @@ export async function undeleteCluster(api: Api, call: Call, name: string): Promi
 async function change(api: Api, call: Call, listed: Listed): Promise<Listed> {
   const unchanged =
     "The cluster's deliverer could not be reached, so nothing was changed. Send the same request again.";
-  await reachingAll(leftMs({ api, call }), settleLater(deliverersOf(call.env), listed.cluster), unchanged);
+  const announced = settleLater(deliverersOf(call.env), listed.cluster, listed.version);
+  await reachingAll(leftMs({ api, call }), announced, unchanged);
   return tellAll(api, call, await api.directory.put(call, listed));
 }
 
@@ -119,9 +120,9 @@ async function tellAll(api: Api, call: Call, listed: Listed): Promise<Listed> {
   const { cluster, nodes } = listed;
   const deliverers = deliverersOf(call.env);
   const tell = async (): Promise<void> => {
-    const { eraseAt } = await tellNewest(api, call, listed);
+    const { eraseAt, version } = await tellNewest(api, call, listed);
     if (eraseAt === null) await new NewsLink(deliverers, cluster.name).tell(null);
-    else await forgetSubscriptions(deliverers, cluster);
+    else await forgetSubscriptions(deliverers, cluster, version);
   };
   // If a cluster was never deleted, none of its nodes needs to be told.
   if (nodes === 0) return listed;
@@ -190,10 +191,12 @@ function addressesOf(
 const nameOf = ({ cluster, id }: NodeAddress): string => `${cluster}/${id}`;
 
 /**
- * Completes a deletion, or its undoing, that may have been interrupted. Returns whether the cluster is deleted. Throws
- * `TransportError` and the problems of `Router`.
+ * Completes a deletion, or its undoing, that may have been interrupted. Returns the version of the deletion; null: the cluster is
+ * not deleted. Throws `TransportError` and the problems of `Router`.
  */
-export async function settle(api: Api, call: Call, name: string): Promise<boolean> {
+export async function settle(api: Api, call: Call, name: string): Promise<number | null> {
   const listed = await api.directory.find(call, name);
-  return listed !== null && (await tellNewest(api, call, listed)).eraseAt !== null;
+  if (listed === null) return null;
+  const { eraseAt, version } = await tellNewest(api, call, listed);
+  return eraseAt === null ? null : version;
 }

@@ -62,23 +62,25 @@ export class NewsLink {
 }
 
 /**
- * Announces that a cluster will be deleted or taken back. If that change is interrupted, the deliverer completes it. Throws
- * `TransportError`.
+ * Announces that a cluster with this version in the catalogue will be deleted or taken back. If that change is interrupted, the
+ * deliverer completes it. Throws `TransportError`.
  */
 export async function settleLater(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,
+  version: number,
 ): Promise<void> {
-  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.settle, null, newsTimeoutMs);
+  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.settle, version, newsTimeoutMs);
   if (!ok) throw new TransportError(`the deliverer of ${cluster.name} can't settle a deletion`);
 }
 
-/** Makes the deliverer of a deleted cluster forget everything. Throws `TransportError`. */
+/** Makes the deliverer of a cluster forget everything, because this version has deleted it. Throws `TransportError`. */
 export async function forgetSubscriptions(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,
+  version: number,
 ): Promise<void> {
-  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.forget, null, newsTimeoutMs);
+  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.forget, version, newsTimeoutMs);
   if (!ok) throw new TransportError(`the deliverer of ${cluster.name} does not forget`);
 }
 

@@ -1,6 +1,8 @@
+import { runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
 import { nodeStatus } from "../../src/transport/calls.ts";
+import { delivererPaths } from "../../src/transport/deliverer.ts";
 import worker from "../../src/worker.ts";
 
 const patience = { timeout: 30_000, interval: 100 };
@@ -38,4 +40,50 @@ it("what a Worker could not tell a node, of a deletion or of its end, it hears f
   expect((await send("POST", "/undelete", cutOff)).status).toBe(503);
   await vi.waitFor(async () => expect(await serves()).toBe(true), patience);
   expect((await send("GET", "/logs/a")).status).toBe(200);
+});
+
+/** A new cluster that is deleted, with its deliverer. */
+async function deleted(name: string) {
+  const url = `http://timberline.localhost/v1/clusters/${name}`;
+  const deliverer = env.DELIVERERS.get(env.DELIVERERS.idFromName(name));
+  const bodies = new Map<string, string>();
+  const fetch = (to: string, init: RequestInit): Promise<Response> => {
+    bodies.set(new URL(to).pathname, String(init.body));
+    return deliverer.fetch(to, init);
+  };
+  const DELIVERERS = { idFromName: String, get: () => ({ fetch }) } as unknown as DurableObjectNamespace;
+  const ask = async (method: string, path: string): Promise<number> =>
+    (await worker.fetch(new Request(url + path, { method }), { ...env, DELIVERERS })).status;
+  expect([await ask("PUT", ""), await ask("DELETE", `?confirm=${name}`)]).toEqual([201, 200]);
+  const holdsAnything = () =>
+    runInDurableObject(deliverer, async (_object, { storage }) => (await storage.list()).size > 0);
+  expect(await holdsAnything()).toBe(false);
+  /** Calls the deliverer with the version of the deletion. */
+  const tell = (path: string) =>
+    deliverer.fetch(`https://deliverer${path}`, {
+      method: "POST",
+      body: `${bodies.get(delivererPaths.forget)}`,
+    });
+  return { deliverer, ask, tell, holdsAnything };
+}
+
+it("a late call of a deletion takes nothing from the deliverer of a cluster that is back", async () => {
+  const { ask, tell, holdsAnything } = await deleted("late");
+  expect(await ask("POST", "/undelete")).toBe(200);
+  await tell(delivererPaths.forget);
+  expect(await holdsAnything()).toBe(true);
+  expect(await ask("DELETE", "?confirm=late")).toBe(200);
+  expect(await holdsAnything()).toBe(false);
+});
+
+it("a deliverer keeps looking while an announced undelete can still come, and then forgets", async () => {
+  const { deliverer, tell, holdsAnything } = await deleted("slow");
+  await tell(delivererPaths.settle);
+  await runDurableObjectAlarm(deliverer);
+  expect(await holdsAnything()).toBe(true);
+  await runInDurableObject(deliverer, (_object, { storage: { kv } }) =>
+    kv.put("settles", { ...kv.get<object>("settles"), until: Date.now() - 1 }),
+  );
+  await runDurableObjectAlarm(deliverer);
+  await vi.waitFor(async () => expect(await holdsAnything()).toBe(false), patience);
 });

@@ -21,6 +21,14 @@ const settleMs = 10_000;
 /** How long these checks go on, ms. The Worker that began the change has at most a minute. */
 const settlesForMs = 70_000;
 
+/** A deletion of the cluster, or its undoing, that a Worker has announced. */
+interface Change {
+  /** The cluster's version in the catalogue before the change. */
+  readonly version: number;
+  /** When the checks end, ms since the epoch. */
+  readonly until: number;
+}
+
 /**
  * Serves and delivers the subscriptions of one cluster, and is named after it. It stores only an alarm, a few notes (`Note`),
  * and the keys. Everything else is replicated in the cluster. Without work it has no alarm, and costs nothing.
@@ -40,9 +48,9 @@ export class TimberlineDeliverer extends DurableObject<Env> {
 
   override async fetch(request: Request): Promise<Response> {
     const { pathname } = new URL(request.url);
-    if (pathname === delivererPaths.forget) return this.#forget();
+    if (pathname === delivererPaths.forget) return this.#forget(await request.json());
     await this.#replaceLostAlarm();
-    if (pathname === delivererPaths.settle) return this.#settleLater();
+    if (pathname === delivererPaths.settle) return this.#settleLater(await request.json());
     return (await this.#served()).serve(request);
   }
 
@@ -60,8 +68,13 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   /**
    * Deletes the data. The alarm is deleted with the data, never earlier, because only the alarm would remove leftover data. Work
    * that is still under way may set the alarm once more. That alarm then finds that the cluster is deleted.
+   *
+   * Deletes nothing while a Worker may be undoing the deletion with this version. The alarm then looks again.
    */
-  async #forget(): Promise<Response> {
+  async #forget(version: number): Promise<Response> {
+    const change = this.#change;
+    if (change !== undefined && change.version >= version && Date.now() <= change.until)
+      return new Response(null);
     this.#subscriptions = null;
     await this.ctx.storage.deleteAll();
     this.#alarm.rang();
@@ -70,25 +83,31 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   }
 
   /** The note and the alarm are durable before the Worker gets its answer, and so before the cluster is deleted. */
-  #settleLater(): Response {
-    this.ctx.storage.kv.put(SETTLES, Date.now() + settlesForMs);
+  #settleLater(version: number): Response {
+    const newest = Math.max(version, this.#change?.version ?? 0);
+    this.ctx.storage.kv.put<Change>(SETTLES, { version: newest, until: Date.now() + settlesForMs });
     this.#arm(this.#cluster, Date.now() + settleMs);
     return new Response(null);
   }
 
   /** Returns whether the cluster is deleted. */
-  async #settle(until: number): Promise<boolean> {
+  async #settle(): Promise<boolean> {
     this.#arm(this.#cluster, Date.now() + settleMs);
     const { api, begin } = ownCalls(this.ctx.id, this.env);
     try {
-      const isDeleted = await settle(api, begin(), this.#cluster);
-      if (isDeleted) await this.#forget();
-      else if (Date.now() > until) this.ctx.storage.kv.delete(SETTLES);
-      return isDeleted;
+      const deletion = await settle(api, begin(), this.#cluster);
+      if (deletion !== null) await this.#forget(deletion);
+      // The note is read only now, because another change may have been announced meanwhile.
+      else if (Date.now() > (this.#change?.until ?? 0)) this.ctx.storage.kv.delete(SETTLES);
+      return deletion !== null;
     } catch (error) {
       console.error("a deletion is tried again:", error);
       return false;
     }
+  }
+
+  get #change(): Change | undefined {
+    return this.ctx.storage.kv.get<Change>(SETTLES);
   }
 
   get #cluster(): string {
@@ -113,8 +132,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   async #work(): Promise<void> {
     // Before the compatibility date 2026-02-24, an alarm outlives the data.
     if (this.ctx.storage.kv.get(CLUSTER) === undefined) return;
-    const settlesUntil = this.ctx.storage.kv.get<number>(SETTLES);
-    if (settlesUntil !== undefined && (await this.#settle(settlesUntil))) return;
+    if (this.#change !== undefined && (await this.#settle())) return;
     await (await this.#served()).run();
   }
 
