@@ -50,3 +50,32 @@ test("a damaged row that is not committed takes no copy of another term, because
   );
   expect([leads(3), trims]).toEqual([true, [[], [], []]]);
 });
+
+test("a leader that can't send its damaged row commits nothing, until a deployment prefers another region", async () => {
+  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
+  const nodes = new FleetNodes({ sleepAfterMs: 0 });
+  const { fleet, down } = nodes;
+  const deploy = (leaderRegions: readonly string[]): void => {
+    Object.assign(fleet.options, { leaderRegions });
+    for (const id of [1, 2, 3]) fleet.restart(`main/${id}`);
+    fleet.pass(5_000);
+  };
+  await nodes.isolate().send("PUT", "/v1/logs/a");
+  await nodes.isolate().appendRecords("a", { data: "before" });
+  down.add("main/1");
+  answersOf(fleet.node("main/1"), append);
+  fleet.pass(10);
+  const { sql } = fleet.host("main/1").database;
+  sql.exec("UPDATE entries SET checksum = checksum + 1 WHERE idx = (SELECT max(idx) FROM entries)");
+  down.clear();
+  deploy([]);
+  expect((await nodes.isolate().appendRecords("a", { data: "refused" })).status).toBe(503);
+
+  deploy(["enam"]);
+  expect((await nodes.isolate().appendRecords("a", { data: "after" })).status).toBe(200);
+  await nodes.isolate().sendJson("POST", "/v1/clusters/main/leader", { node: 1 });
+  const { records } = (await nodes.isolate().read("a")).json;
+  expect(records).toMatchObject([{ data: "before" }, { data: "after" }]);
+  fleet.pass(30_000);
+  expect(fleet.node("main/1").measures?.damagedRows).toBe(0);
+});
