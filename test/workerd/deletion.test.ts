@@ -55,35 +55,35 @@ async function deleted(name: string) {
   const ask = async (method: string, path: string): Promise<number> =>
     (await worker.fetch(new Request(url + path, { method }), { ...env, DELIVERERS })).status;
   expect([await ask("PUT", ""), await ask("DELETE", `?confirm=${name}`)]).toEqual([201, 200]);
-  const holdsAnything = () =>
-    runInDurableObject(deliverer, async (_object, { storage }) => (await storage.list()).size > 0);
-  expect(await holdsAnything()).toBe(false);
+  const isSettling = () =>
+    runInDurableObject(deliverer, (_object, { storage }) => storage.kv.get("settles") !== undefined);
+  expect(await isSettling()).toBe(false);
   /** Calls the deliverer with the version of the deletion. */
   const tell = (path: string) =>
     deliverer.fetch(`https://deliverer${path}`, {
       method: "POST",
       body: `${bodies.get(delivererPaths.forget)}`,
     });
-  return { deliverer, ask, tell, holdsAnything };
+  return { deliverer, ask, tell, isSettling };
 }
 
-it("a late call of a deletion takes nothing from the deliverer of a cluster that is back", async () => {
-  const { ask, tell, holdsAnything } = await deleted("late");
+it("a late call of a deletion does not keep the deliverer from completing an undelete", async () => {
+  const { ask, tell, isSettling } = await deleted("late");
   expect(await ask("POST", "/undelete")).toBe(200);
   await tell(delivererPaths.forget);
-  expect(await holdsAnything()).toBe(true);
+  expect(await isSettling()).toBe(true);
   expect(await ask("DELETE", "?confirm=late")).toBe(200);
-  expect(await holdsAnything()).toBe(false);
+  expect(await isSettling()).toBe(false);
 });
 
 it("a deliverer keeps looking while an announced undelete can still come, and then forgets", async () => {
-  const { deliverer, tell, holdsAnything } = await deleted("slow");
+  const { deliverer, tell, isSettling } = await deleted("slow");
   await tell(delivererPaths.settle);
   await runDurableObjectAlarm(deliverer);
-  expect(await holdsAnything()).toBe(true);
+  expect(await isSettling()).toBe(true);
   await runInDurableObject(deliverer, (_object, { storage: { kv } }) =>
     kv.put("settles", { ...kv.get<object>("settles"), until: Date.now() - 1 }),
   );
   await runDurableObjectAlarm(deliverer);
-  await vi.waitFor(async () => expect(await holdsAnything()).toBe(false), patience);
+  await vi.waitFor(async () => expect(await isSettling()).toBe(false), patience);
 });

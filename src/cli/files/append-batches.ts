@@ -40,7 +40,7 @@ interface Batch {
   readonly isLast: boolean;
 }
 
-/** After such a pause a live input begins a new epoch, ms. The log may forget its producer soon, and then takes only a first batch. */
+/** A live input begins a new epoch after a pause of this length, ms. A log that has forgotten a producer takes only its batch 0. */
 const longPauseMs = PRODUCER_MEMORY_MS / 2;
 
 /**

@@ -48,7 +48,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
 
   override async fetch(request: Request): Promise<Response> {
     const { pathname } = new URL(request.url);
-    if (pathname === delivererPaths.forget) return this.#forget(await request.json());
+    if (pathname === delivererPaths.forget) return this.#forgetIfFinal(await request.json());
     await this.#replaceLostAlarm();
     if (pathname === delivererPaths.settle) return this.#settleLater(await request.json());
     return (await this.#served()).serve(request);
@@ -68,17 +68,17 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   /**
    * Deletes the data. The alarm is deleted with the data, never earlier, because only the alarm would remove leftover data. Work
    * that is still under way may set the alarm once more. That alarm then finds that the cluster is deleted.
-   *
-   * Deletes nothing while a Worker may be undoing the deletion with this version. The alarm then looks again.
    */
-  async #forget(version: number): Promise<Response> {
-    const change = this.#change;
-    if (change !== undefined && change.version >= version && Date.now() <= change.until)
-      return new Response(null);
+  async #forget(): Promise<void> {
     this.#subscriptions = null;
     await this.ctx.storage.deleteAll();
     this.#alarm.rang();
     this.#hasArmed = false;
+  }
+
+  /** Deletes the data, unless a Worker may be undoing the deletion with this version. The alarm then looks again. */
+  async #forgetIfFinal(version: number): Promise<Response> {
+    if ((this.#change?.version ?? 0) < version) await this.#forget();
     return new Response(null);
   }
 
@@ -96,9 +96,10 @@ export class TimberlineDeliverer extends DurableObject<Env> {
     const { api, begin } = ownCalls(this.ctx.id, this.env);
     try {
       const deletion = await settle(api, begin(), this.#cluster);
-      if (deletion !== null) await this.#forget(deletion);
       // The note is read only now, because another change may have been announced meanwhile.
-      else if (Date.now() > (this.#change?.until ?? 0)) this.ctx.storage.kv.delete(SETTLES);
+      const isOver = Date.now() > (this.#change?.until ?? 0);
+      if (deletion !== null) await (isOver ? this.#forget() : this.#forgetIfFinal(deletion));
+      else if (isOver) this.ctx.storage.kv.delete(SETTLES);
       return deletion !== null;
     } catch (error) {
       console.error("a deletion is tried again:", error);
