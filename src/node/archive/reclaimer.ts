@@ -110,8 +110,9 @@ export class Reclaimer {
     const { storage, raft, splits, intact } = this.#parts;
     const index = this.#heldByAll();
     if (index === null) return [];
-    const term = storage.term(index);
-    if (term === null) return [];
+    // The term needs the row's checksum: with a term that is too high, live volumes would count as orphans.
+    const term = intact(() => storage.rows(index, index, 0, 1))?.[0]?.term;
+    if (term === undefined) return [];
     const { configuration, configurationIndex } = raft.state;
     const hasFormerNodes = configurationIndex > 0 || splits.own !== undefined;
     const moment = { index, term, hasFormerNodes, recoveryTerm: configuration.recoveryTerm };

@@ -1,0 +1,34 @@
+import { expect, test, vi } from "vitest";
+import { options } from "../node/leader.ts";
+import { MemoryBucket } from "../node/memory-bucket.ts";
+import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+
+const [moved = ""] = namesIn(3);
+
+test("a damaged term does not make the old group remove the volumes of the new one", async () => {
+  for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
+  const bucket = new MemoryBucket();
+  const archive = { ...options.archive, volumeBytes: 600, partBytes: 600, patrolMs: 1_000 };
+  const nodes = new FleetNodes({ archive }, bucket);
+  const { fleet, down } = nodes;
+  await nodes.isolate().sendJson("PUT", `/v1/logs/${moved}`, { archive: { after_bytes: 1 } });
+  fleet.pass(300);
+
+  // Node 3 lacks the step `split`. So the old group still takes the moved log for its own, and only terms protect the new volumes.
+  nodes.beginSplit();
+  down.add("main/3").add("main~8/3");
+  const heldByAll = fleet.node("main/3").status()?.lastIndex;
+  for (let batch = 0; batch < 4; batch += 1)
+    await nodes.isolate().appendRecords(moved, { data: ".".repeat(700) });
+  fleet.pass(25_000);
+  const volumes = [...bucket.objects.keys()];
+  expect([volumes.length, nodes.stepAt("main/1")]).toEqual([3, "founding"]);
+
+  // As in a large database, the scrubber has not come to this row yet.
+  const { storage, database } = fleet.host("main/1");
+  vi.spyOn(storage, "check").mockImplementation((after) => ({ upTo: after, damaged: [] }));
+  database.sql.exec("UPDATE entries SET term = term + 2 WHERE idx = ?", heldByAll);
+  fleet.pass(3_500);
+  expect([...bucket.objects.keys()]).toEqual(volumes);
+  expect(fleet.node("main/1").measures?.repairedRows).toBe(1);
+});
