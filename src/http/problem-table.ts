@@ -70,7 +70,7 @@ export const logProblems = {
     status: 409,
     title: "Batches of the producer are missing",
     description:
-      "A producer's batches are numbered from 0 within an epoch, without gaps: `expected_producer_seq` is the next one, and `received_producer_seq` was sent. Nothing was written.",
+      "A producer's batches are numbered from 0 within an epoch, without gaps: `expected_producer_seq` is the next one, and `received_producer_seq` was sent. Nothing was written. If the log has forgotten the producer, begin again at 0 in a higher epoch.",
   },
   trimmed: {
     status: 410,
