@@ -47,12 +47,12 @@ async function lastIdIn(api: Api, call: Call, group: Cluster): Promise<number> {
  */
 export async function undeleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
-  const isPresent = before.eraseAt === null || before.isErased;
-  const now = await (isPresent
+  // A cluster that is not deleted gets a record too. That shuts out the record of a failed deletion, which may still be on its way.
+  const now = await (before.isErased
     ? tellAll(api, call, before)
     : change(api, call, { ...before, eraseAt: null }));
   if (now.isErased) throw clusterDeleted(name);
-  return now;
+  return now.eraseAt === null ? now : undeleteCluster(api, call, name);
 }
 
 /** Writes a change into the catalogue, and tells all nodes. If this is interrupted in between, the deliverer finishes it. */

@@ -140,7 +140,7 @@ export class Directory {
   async put(at: Call, asked: Listed): Promise<Listed> {
     const main = mainCluster(at.env);
     // This call may have to create the catalogue first.
-    const call = { ...at, beganAt: null };
+    let call: Call = { ...at, beganAt: null };
     for (;;) {
       await this.#refresh(call);
       // Read both values together, because other requests may update them during an `await`.
@@ -148,6 +148,8 @@ export class Directory {
       if (listed !== undefined && listed.version !== asked.version) return listed;
       await this.#do(call, main, createCommand(CATALOGUE));
       await this.#do(call, main, appendOf(asked, next));
+      // If a later step fails, its problem must not say that nothing happened.
+      call = { ...call, mayHaveHappened: true };
     }
   }
 

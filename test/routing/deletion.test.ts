@@ -13,6 +13,7 @@ import { askGroup, createApi, newest } from "../../src/routing/visit.ts";
 import type { Call } from "../../src/routing/world.ts";
 import type { Deletion } from "../../src/transport/calls.ts";
 import { delivererPaths } from "../../src/transport/deliverer.ts";
+import { TransportError } from "../../src/transport/transport-error.ts";
 import { FakeNodes } from "../api/fake-nodes.ts";
 import { Fleet } from "../node/fleet.ts";
 import { options } from "../node/leader.ts";
@@ -62,6 +63,47 @@ test("an undelete that was not written asks for the same request again", async (
   vi.spyOn(stub, "fetch").mockRejectedValueOnce(new Error("down"));
   await expect(isolate().undelete()).rejects.toThrow("nothing was changed. Send the same request again.");
   expect(await isolate().truth()).toMatchObject({ eraseAt: 1_000 });
+});
+
+describe("a deletion whose time ends while its record is on the way", () => {
+  let arrive: () => Promise<unknown>;
+  let failure: unknown;
+
+  beforeEach(async () => {
+    const ask = nodes.ask.bind(nodes);
+    const spy = vi.spyOn(nodes, "ask").mockImplementation(async (...call) => {
+      const [, request] = call;
+      if (request.kind !== "command" || request.command.kind !== "append") return ask(...call);
+      arrive = () => ask(...call);
+      now += 10_000;
+      throw new TransportError("no answer");
+    });
+    failure = await isolate()
+      .delete()
+      .catch((error: unknown) => error);
+    spy.mockRestore();
+  });
+
+  test("says that its outcome is unknown", async () => {
+    await arrive();
+    expect(await isolate().truth()).toMatchObject({ eraseAt: 1_000 });
+    expect(failure).toMatchObject({ kind: "outcome-unknown" });
+  });
+
+  test("deletes nothing after an undelete", async () => {
+    await isolate().undelete();
+    await arrive();
+    expect(await isolate().truth()).toMatchObject({ eraseAt: null });
+  });
+
+  test("is undone by an undelete that is under way when the record arrives", async () => {
+    vi.spyOn(stub, "fetch").mockImplementationOnce(async () => {
+      await arrive();
+      return new Response(null);
+    });
+    await isolate().undelete();
+    expect(await isolate().truth()).toMatchObject({ eraseAt: null });
+  });
 });
 
 test("nodes erase a cluster only once the catalogue says that it can't be taken back any more", async () => {

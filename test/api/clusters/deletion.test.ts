@@ -127,7 +127,7 @@ describe("a deletion", () => {
     expect(await undelete()).toMatchObject(problem(503, "cluster-incomplete"));
     api.nodes.down.clear();
     expect(await undelete()).toMatchObject({ status: 200 });
-    expect(deletions()).toEqual(Array(3).fill({ cluster: "eu", version: 3, eraseAt: null, isErased: false }));
+    expect(deletions()).toEqual(Array(3).fill({ cluster: "eu", version: 4, eraseAt: null, isErased: false }));
   });
 
   test("tells also nodes that are no members any more", async () => {
