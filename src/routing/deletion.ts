@@ -18,15 +18,17 @@ const eraseAfterMs = "604800000";
 
 /**
  * Deletes a cluster: its nodes serve nothing more, and erase all that they hold once `ERASE_AFTER_MS` is over. Idempotent: after
- * a failure a repeated call continues where the failed one stopped. Throws the problems `cluster-needed`, `cluster-not-found` and
- * `cluster-incomplete`.
+ * a failure a repeated call continues where the failed one stopped. Throws the problems `cluster-needed`, `cluster-not-found`,
+ * `cluster-incomplete`, and `overtaken` if an undelete has come in between.
  */
 export async function deleteCluster(api: Api, call: Call, name: string): Promise<Listed> {
   const before = await listedAs(api, call, name);
   if (before.eraseAt !== null) return tellAll(api, call, before);
   const lastIds = await Promise.all(groupsOf(before.cluster).map((group) => lastIdIn(api, call, group)));
   const eraseAt = api.world.now() + afterMs(call);
-  return change(api, call, { ...before, eraseAt, nodes: Math.max(...lastIds) });
+  const now = await change(api, call, { ...before, eraseAt, nodes: Math.max(...lastIds) });
+  if (now.eraseAt === null) throw new Problem("overtaken", `The cluster ${name} was taken back meanwhile.`);
+  return now;
 }
 
 /** The highest number that a node of this group ever had. Throws the problem `cluster-incomplete`. */

@@ -161,6 +161,8 @@ export class Directory {
       if (!(error instanceof Problem && error.kind === "outcome-unknown")) throw error;
       // Under a limit of the account the catalogue may still be readable, so the write would be retried endlessly.
       if (error.options.members?.account_limit !== undefined) throw error;
+      // After a first write, each failure looks like a lost answer, even that of an overloaded leader.
+      if (call.mayHaveHappened) throw error;
     }
   }
 

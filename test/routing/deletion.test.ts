@@ -106,6 +106,15 @@ describe("a deletion whose time ends while its record is on the way", () => {
   });
 });
 
+test("a deletion that an undelete has overtaken does not say that the cluster is deleted", async () => {
+  vi.spyOn(stub, "fetch").mockImplementationOnce(async () => {
+    await isolate().undelete();
+    return new Response(null);
+  });
+  await expect(isolate().delete()).rejects.toMatchObject({ kind: "overtaken" });
+  expect(await isolate().truth()).toMatchObject({ eraseAt: null });
+});
+
 test("nodes erase a cluster only once the catalogue says that it can't be taken back any more", async () => {
   const { eraseAt } = await isolate().delete();
   expect(await isolate().truth()).toMatchObject({ eraseAt, isErased: false });

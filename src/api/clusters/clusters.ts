@@ -157,7 +157,7 @@ export const deleteCluster = route({
   description:
     "All its logs and its archive go too. The cluster can be taken back until its nodes erase all that they hold, soon after `erased_at`. Backups stay. Its name is not used again. After a failure, send the same request again.",
   allows: "admin",
-  problems: ["cluster-needed", "cluster-incomplete"],
+  problems: ["cluster-needed", "cluster-incomplete", "overtaken"],
   query: queryWith({
     confirm: z.string().optional().openapi({
       description: "The name of the cluster, again, so that nobody deletes one by accident.",
