@@ -17,7 +17,7 @@ test("a damaged term does not make the old group remove the volumes of the new o
   // Node 3 lacks the step `split`. So the old group still takes the moved log for its own, and only terms protect the new volumes.
   nodes.beginSplit();
   down.add("main/3").add("main~8/3");
-  const heldByAll = fleet.node("main/3").status()?.lastIndex;
+  const heldByAll = fleet.node("main/3").status()?.lastIndex ?? 0;
   for (let batch = 0; batch < 4; batch += 1)
     await nodes.isolate().appendRecords(moved, { data: ".".repeat(700) });
   fleet.pass(25_000);
