@@ -8,11 +8,10 @@ import { type AppEnv, type Env, prefixOf } from "../http/env.ts";
 import { FaceRouter, LazyApp } from "../http/lazy-app.ts";
 import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { logRequests } from "../http/request-log.ts";
-import { isStreamPath, routingPaths } from "../http/scope.ts";
+import { isStreamPath } from "../http/scope.ts";
 import { Admission } from "../routing/admission.ts";
 import { routesIn } from "../routing/lazy-routes.ts";
 import type { Api } from "../routing/visit.ts";
-import { hotRoute } from "./hot-route.ts";
 
 const log = "/v1/logs/{log}";
 const cluster = "/v1/clusters/{cluster}";
@@ -96,10 +95,6 @@ export function createApp(api: Api): LazyApp {
     // The Durable Streams API has CORS rules of its own.
     return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
   };
-  for (const method of ["get", "post"]) {
-    const handler = app.handlerOf(`${method} ${log}/records`);
-    app.on(method, routingPaths(`${log}/records`), hotRoute(handler, { admit, onError }));
-  }
   app.use(logRequests, uncached, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
   for (const addTo of modules) addTo(app, api);
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));

@@ -174,7 +174,7 @@ const unwantedBytesMax = 16_777_216;
  * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
  * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
  */
-export async function dropRestOf(request: Request): Promise<void> {
+async function dropRestOf(request: Request): Promise<void> {
   const length = request.headers.get("Content-Length");
   if (length !== null && !request.bodyUsed) payers.get(request)?.payForBody(-Number(length));
   // A body of known length is read as a whole, or not at all.

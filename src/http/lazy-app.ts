@@ -42,7 +42,6 @@ export type Load = (routes: Routes) => Promise<void>;
  */
 export class LazyApp extends Hono<AppEnv> {
   readonly #modules: (() => Promise<Routes>)[] = [];
-  readonly #handlers = new Map<string, Handler<AppEnv>>();
 
   /**
    * Adds a module. `served` has the method and the path of each of its routes, such as `get /v1/logs/{log}`. With
@@ -66,14 +65,8 @@ export class LazyApp extends Hono<AppEnv> {
         handler ??= (await routes()).at(method, path);
         return handler(c, next);
       };
-      this.#handlers.set(route, serve);
       this.on(method, isForEachCluster ? routingPaths(path) : [routingPath(path)], serve);
     }
-  }
-
-  /** The handler of a route of `load`, without the middleware. The route may be added later. */
-  handlerOf(route: string): Handler<AppEnv> {
-    return (c, next) => (this.#handlers.get(route) ?? c.notFound)(c, next);
   }
 
   /** The descriptions of all routes for the document, in the order of the routes. */

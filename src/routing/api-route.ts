@@ -27,8 +27,6 @@ interface Definition<Params, Query, Headers, Body>
   readonly params?: Params;
   /** By default `timeout_ms`, or nothing if the route needs no token. Null: the query is ignored. */
   readonly query?: Query;
-  /** Gives the same as `query` for the most common URLs, but faster. Null: `query` must decide. */
-  readonly commonQuery?: (url: string) => z.output<Query> | null;
   readonly headers?: Headers;
   readonly body?: Body;
   /** The answers that are not problems. */
@@ -69,13 +67,7 @@ export function route<
   Headers extends z.ZodObject,
   Body extends z.ZodType,
   Query extends z.ZodObject | null = typeof timeoutQuery,
->({
-  handle,
-  schemas = {},
-  neverFails,
-  commonQuery,
-  ...definition
-}: Definition<Params, Query, Headers, Body>): Route {
+>({ handle, schemas = {}, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
   const path = z.object({ cluster: clusterName.optional(), ...params?.shape });
@@ -85,9 +77,7 @@ export function route<
       routes.descriptions.push((document) => document.register(name, schema));
     routes.on(place.method, place.path, async (c) => {
       const grant = await grantOf(c, allows);
-      const asked = (commonQuery?.(c.req.url) ?? (query ? validated(query, "query", queryOf(c)) : {})) as {
-        readonly timeout_ms?: number;
-      };
+      const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
       return handle({
         c,
         api,

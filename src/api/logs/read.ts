@@ -14,7 +14,6 @@ import {
   wholePage,
 } from "../../http/records-out/page-response.ts";
 import {
-  commonReadQuery,
   PAGE_BYTES_DEFAULT,
   PAGE_RECORDS_MAX,
   type ReadQuery,
@@ -65,7 +64,6 @@ export const readRecords = route({
   problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable", "upgrade-required"],
   params: logParams,
   query: readQuery,
-  commonQuery: commonReadQuery,
   headers: readHeaders,
   responses: {
     101: { description: `With \`Upgrade: websocket\`: the log is followed, as tail 0. ${messageDocs}` },

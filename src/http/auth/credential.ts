@@ -1,4 +1,4 @@
-import type { Context, MiddlewareHandler, Next } from "hono";
+import type { Context, MiddlewareHandler } from "hono";
 import { decodeBase64Url } from "hono/utils/encode";
 import type { AppEnv } from "../env.ts";
 import { invalidParameter, invalidRequest } from "../validation.ts";
@@ -74,19 +74,14 @@ function queryTokens(c: Context): readonly string[] {
   return c.req.queries(ACCESS_TOKEN) ?? [];
 }
 
-export const hasQueryToken = (c: Context): boolean => queryTokens(c).length > 0;
-
 /** Keeps the answer to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750 §5.3). */
-export const hideQueryToken: MiddlewareHandler<AppEnv> = (c, next) =>
-  hasQueryToken(c) ? hidden(c, next) : next();
-
-async function hidden(c: Context<AppEnv>, next: Next): Promise<void> {
+export const hideQueryToken: MiddlewareHandler<AppEnv> = async (c, next) => {
   await next();
   // The answer that opens a WebSocket must not be changed.
-  if (c.res.status === 101) return;
+  if (c.res.status === 101 || queryTokens(c).length === 0) return;
   c.header("Cache-Control", "no-store");
   c.header("Referrer-Policy", "no-referrer");
-}
+};
 
 /** Whether a client asks for a WebSocket (RFC 6455 §4.2.1). */
 export function isUpgrade(c: Context): boolean {

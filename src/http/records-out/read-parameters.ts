@@ -1,6 +1,6 @@
 import type { PageStart } from "../../transport/protocol.ts";
 import { instantOf } from "../instant.ts";
-import { accessTokenQuery, consistencyQuery, naturalParameter, TIMEOUT_MS } from "../parameters.ts";
+import { accessTokenQuery, consistencyQuery, naturalParameter } from "../parameters.ts";
 import * as z from "../zod.ts";
 
 const placePattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
@@ -82,26 +82,6 @@ export const readHeaders = z.object({
 });
 
 export type ReadQuery = z.infer<typeof readQuery>;
-
-/** The query of most reads, in the order in which the client writes it. Each number is within its bounds. */
-const commonPattern =
-  /^from=(earliest|tail|0|-?[1-9]\d{0,14})(?:&limit=([1-9]\d{0,14}))?(?:&wait=(0|[1-9]\d{0,3}|[12]\d{4}|30000))?(?:&consistency=(linearizable|local))?(?:&min_index=(0|[1-9]\d{0,14}))?$/;
-
-/** What `readQuery` gives for the query of a URL, in a fraction of the time. Null: the query is not a common one. */
-export function commonReadQuery(url: string): ReadQuery | null {
-  const [, place = "", limit, wait = 0, consistency, index = 0] =
-    commonPattern.exec(url.slice(url.indexOf("?") + 1)) ?? [];
-  const from = placeStart(place);
-  if (typeof from === "string") return null;
-  return {
-    timeout_ms: TIMEOUT_MS,
-    from,
-    limit: limit === undefined ? undefined : Number(limit),
-    wait: Number(wait),
-    consistency: consistency as ReadQuery["consistency"],
-    min_index: Number(index),
-  };
-}
 
 /** A place in a log, or an error text. */
 function placeStart(text: string): PageStart | string {
