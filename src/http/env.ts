@@ -8,6 +8,8 @@ export interface Env extends AdmittingVars {
   readonly NODES: DurableObjectNamespace;
   /** The Durable Objects that deliver the wakes of subscriptions, one for each cluster. */
   readonly DELIVERERS: DurableObjectNamespace;
+  /** The name of this Worker's cluster; `main` by default. */
+  readonly CLUSTER?: string;
   /** Regions (location hints) of the cluster `main`, separated by commas: node k lives in the k-th. */
   readonly REGIONS?: string;
   /** Where all objects of this Worker must be: `eu`, `us`, or empty for anywhere. */

@@ -66,6 +66,8 @@ export class LazyApp extends Hono<AppEnv> {
         return handler(c, next);
       };
       this.on(method, isForEachCluster ? routingPaths(path) : [routingPath(path)], serve);
+      const own = path.replace("/v1/clusters/{cluster}", "/v1/cluster");
+      if (own !== path) this.on(method, routingPath(own), serve);
     }
   }
 

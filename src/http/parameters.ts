@@ -8,6 +8,7 @@ import {
 import type { ProducerTuple } from "../log/types.ts";
 import { ACCESS_TOKEN } from "./auth/credential.ts";
 import { producerIdPattern } from "./producer-id.ts";
+import { clusterNamePattern, clusterNameRule } from "./scope.ts";
 import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
 
@@ -76,7 +77,7 @@ export const leaseHolder = fencingToken;
 /** The name of a cluster. Names that begin with `_` are reserved. */
 export const clusterName = z
   .string()
-  .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, "must be 1 to 63 of a-z, 0-9 and -, not beginning with -")
+  .regex(clusterNamePattern, clusterNameRule)
   .openapi({ description: "The cluster's name.", example: "eu" });
 
 /** The id of a group: see `groupIdAt`. */

@@ -1,6 +1,6 @@
 import type { Env } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
-import { MAIN } from "../http/scope.ts";
+import { clusterNameFrom } from "../http/scope.ts";
 import { clusterNameOf, groupCounts, groupNameAt, SLOTS } from "../log/slot.ts";
 import type { Cut } from "../log/splits.ts";
 import type { Identity } from "../raft/configuration.ts";
@@ -103,7 +103,13 @@ let lastMain:
 export function mainCluster(env: Env): Cluster {
   const regions = regionsInCode ?? env.REGIONS ?? regionsByDefault;
   const { GROUPS: groups, JURISDICTION: jurisdiction } = env;
-  if (lastMain?.regions !== regions || lastMain.groups !== groups || lastMain.jurisdiction !== jurisdiction)
-    lastMain = { regions, groups, jurisdiction, cluster: clusterOf(MAIN, mainRegions(env), mainGroups(env)) };
+  const name = clusterNameFrom(env);
+  if (
+    lastMain?.cluster.name !== name ||
+    lastMain.regions !== regions ||
+    lastMain.groups !== groups ||
+    lastMain.jurisdiction !== jurisdiction
+  )
+    lastMain = { regions, groups, jurisdiction, cluster: clusterOf(name, mainRegions(env), mainGroups(env)) };
   return lastMain.cluster;
 }

@@ -1,5 +1,5 @@
 import { Problem } from "../http/problem.ts";
-import { MAIN } from "../http/scope.ts";
+import { clusterNameFrom } from "../http/scope.ts";
 import { CATALOGUE } from "../log/limits.ts";
 import { decodeRecords, encodeRecords } from "../log/records.ts";
 import { appendCommand, createCommand } from "../log/state.ts";
@@ -73,7 +73,7 @@ export class Directory {
     const { JURISDICTION: jurisdiction = "" } = call.env;
     if (jurisdiction !== (this.#jurisdiction ?? jurisdiction)) await assertMainIsThere(call);
     this.#jurisdiction = jurisdiction;
-    if (name === MAIN) return mainCluster(call.env);
+    if (name === clusterNameFrom(call.env)) return mainCluster(call.env);
     const known = this.#known.get(name);
     // A deletion may have been undone, so a deleted cluster is looked up again. If any other known cluster was deleted meanwhile,
     // its nodes say so.
@@ -108,7 +108,7 @@ export class Directory {
    * a minute. A new cluster may not be found until then.
    */
   async resolveForAnyone(call: Call, name: string, now: number): Promise<Cluster> {
-    const isKnown = name === MAIN || this.#known.get(name)?.eraseAt === null;
+    const isKnown = name === clusterNameFrom(call.env) || this.#known.get(name)?.eraseAt === null;
     if (!isKnown && now < this.#openAt) throw clusterNotFound(name);
     if (!isKnown) this.#openAt = now + strangersMs;
     return this.resolve(call, name);
@@ -116,7 +116,7 @@ export class Directory {
 
   /** Throws the problem `cluster-deleted` if the catalogue says so now. */
   async confirm(call: Call, name: string): Promise<void> {
-    if (name === MAIN) return;
+    if (name === clusterNameFrom(call.env)) return;
     const listed = await this.find(call, name);
     if (listed !== null && listed.eraseAt !== null) throw clusterDeleted(name);
   }

@@ -1,5 +1,5 @@
 import { Problem } from "../http/problem.ts";
-import { MAIN } from "../http/scope.ts";
+import { clusterNameFrom } from "../http/scope.ts";
 import type { OutcomeOf } from "../log/outcome.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
@@ -165,8 +165,9 @@ export class Router {
   /** Waits between two attempts. If nodes are empty, it creates `main` instead, or surveys the group. */
   async #pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
-    const isOfMain = clusterNameOf(cluster.name) === MAIN;
-    const mayCreate = cluster.name === MAIN || (isOfMain && this.#roster.groups(cluster) !== null);
+    const isOfMain = clusterNameOf(cluster.name) === clusterNameFrom(call.env);
+    const mayCreate =
+      cluster.name === clusterNameFrom(call.env) || (isOfMain && this.#roster.groups(cluster) !== null);
     if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
       return this.#create(call, cluster, attempts);
     if (!attempts.takeSurvey(this.#roster.present(cluster).members.length)) return attempts.pause(isNamed);

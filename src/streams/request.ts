@@ -4,7 +4,7 @@ import { type AppEnv, prefixOf } from "../http/env.ts";
 import { logName, TIMEOUT_MS } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { describe } from "../http/route.ts";
-import { clusterNameIn, MAIN } from "../http/scope.ts";
+import { clusterNameFrom, clusterNameIn } from "../http/scope.ts";
 import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import type { Refusal } from "../log/outcome.ts";
@@ -47,7 +47,7 @@ const streamPath = /^\/v1(?:\/clusters\/([^/]+))?\/stream\/(.+)$/;
 export function sourceName(c: Context<AppEnv>, header: string): string {
   const prefix = prefixOf(c.env);
   const below = header.startsWith(prefix) ? header.slice(prefix.length) : "";
-  const [, cluster = MAIN, path = ""] = streamPath.exec(below) ?? [];
+  const [, cluster = clusterNameFrom(c.env), path = ""] = streamPath.exec(below) ?? [];
   const name = logName.safeParse(tryDecodeURIComponent(path));
   if (name.success && cluster === clusterNameIn(c)) return name.data;
   throw invalidParameter("header", "stream-forked-from", "must be the path of a stream of this cluster");

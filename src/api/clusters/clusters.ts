@@ -1,5 +1,5 @@
 import { Problem } from "../../http/problem.ts";
-import { clusterNameIn, MAIN } from "../../http/scope.ts";
+import { clusterNameFrom, clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { groupCounts } from "../../log/slot.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
@@ -98,17 +98,18 @@ async function put(
   asked: z.infer<typeof clusterInput>,
 ): Promise<{ readonly cluster: Cluster; readonly isNew: boolean }> {
   assertWithin(call.env, asked.regions ?? [], "The body", "invalid-body");
-  const listed = name === MAIN ? null : await directory.find(call, name);
+  const listed = name === clusterNameFrom(call.env) ? null : await directory.find(call, name);
   if (listed !== null && listed.eraseAt !== null)
     throw new Problem(
       "cluster-deleted",
       `The name ${name} belongs to a deleted cluster, and is not used again. Choose another.`,
     );
-  const there = name === MAIN ? mainCluster(call.env) : (listed?.cluster ?? null);
+  const there = name === clusterNameFrom(call.env) ? mainCluster(call.env) : (listed?.cluster ?? null);
   const regions = asked.regions ?? there?.regions ?? mainRegions(call.env);
   const wish = clusterOf(name, regions, asked.groups ?? there?.groups);
   // The variable `GROUPS` may have changed since the bootstrap of `main`, so only its nodes know the number.
-  if (there !== null) assertSame(name === MAIN ? { ...there, groups: wish.groups } : there, wish);
+  if (there !== null)
+    assertSame(name === clusterNameFrom(call.env) ? { ...there, groups: wish.groups } : there, wish);
   const { isNew, groups } = await bootstrap(call.nodes, wish, call.deadline - world.now(), listed !== null);
   const cluster = { ...wish, groups };
   if (asked.groups !== undefined) assertSame(cluster, wish);
