@@ -36,7 +36,7 @@ export function objectNodes(env: NodesEnv): Nodes {
     witness: (address, news) => askWitness(namespace, address, news),
     tellDeletion: (address, deletion) => tellDeletion(namespace, address, deletion),
     socket: (address, opening, timeoutMs) => openSocket(namespace, address, opening, timeoutMs),
-    abort: (address) => abortNode(namespace, address),
+    abort: (address, erase) => abortNode(namespace, address, erase),
   };
 }
 

@@ -82,6 +82,6 @@ export interface Nodes {
   tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number): Promise<Response>;
-  /** Local clusters only: the node loses its memory, as if it had crashed. */
-  abort(address: NodeAddress): Promise<void>;
+  /** Local clusters only: the node loses its memory, as if it had crashed. `erase`: all its storage too. */
+  abort(address: NodeAddress, erase: boolean): Promise<void>;
 }

@@ -223,9 +223,14 @@ export async function openSocket(
   return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }));
 }
 
-/** Local clusters only: makes the node's object lose its memory, as if it had crashed. */
-export async function abortNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
-  await post(openLink(nodes, address), paths.abort, { body: "" }, graceMs, parse).catch((error: unknown) => {
+/** Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its storage too. */
+export async function abortNode(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  erase = false,
+): Promise<void> {
+  const path = erase ? `${paths.abort}?erase` : paths.abort;
+  await post(openLink(nodes, address), path, { body: "" }, graceMs, parse).catch((error: unknown) => {
     // The object dies before it can answer.
     if (!(error instanceof TransportError)) throw error;
   });

@@ -1,3 +1,4 @@
+import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/log/records.ts";
@@ -8,6 +9,7 @@ import {
   askNode,
   linkTo as linkOf,
   type NodeLink,
+  nodeStatus,
   sendMessages,
 } from "../../src/transport/calls.ts";
 import { encodeMessages } from "../../src/transport/message-codec.ts";
@@ -109,6 +111,16 @@ describe("an error of the platform", () => {
     await expect(askNode(before, request, options)).rejects.toMatchObject({ refusal: null, linkBroke: true });
     expect(await askNode(after, request, options)).toMatchObject(served);
   });
+});
+
+it("a node that is erased in a crash has neither an identity nor an alarm", async () => {
+  const member = (await new TestCluster(1).bootstrap()).member(1);
+  await abortNode(env.NODES, member);
+  expect(await nodeStatus(env.NODES, member)).not.toBeNull();
+  await abortNode(env.NODES, member, true);
+  expect(await nodeStatus(env.NODES, member)).toBeNull();
+  const { stub } = linkOf(env.NODES, member);
+  expect(await runInDurableObject(stub, (_, { storage }) => storage.getAlarm())).toBeNull();
 });
 
 it("a node that does not know a request of a later version is told apart: nothing happened", async () => {

@@ -76,17 +76,17 @@ async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number)
 
 /**
  * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`, in the group of `?group=`. Only a local cluster has this route, and
- * the document leaves it out.
+ * the document leaves it out. With `?erase=true` the node also loses its storage.
  * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
  */
 export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
-  const query = z.object(groupQuery);
+  const query = z.object({ ...groupQuery, erase: z.optional(z.literal("true")) });
   routes.on(method, path, async (c) => {
     if (!isLocal(c.env)) return c.notFound();
     await authorize(c, "admin", "");
     const { id } = validated(params, "path", c.req.param());
-    const { group } = validated(query, "query", queryOf(c));
+    const { group, erase } = validated(query, "query", queryOf(c));
     const at = await reachGroup(await visit(c, api, TIMEOUT_MS), group);
     if (id === "leader") await keepAwake(at);
     const seen = await surveyGroup(at);
@@ -94,7 +94,7 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
     const member = membersFound(seen, at.cluster).find((candidate) => candidate.id === node);
     if (member === undefined) throw nodeNotFound(at.cluster.name, node);
-    await at.call.nodes.abort(member);
+    await at.call.nodes.abort(member, erase !== undefined);
     if (id !== "leader" || seen.leader === null) return c.body(null, 204);
     console.log(`Node ${node}, the leader, crashed.`);
     const { identity, currentTerm: term } = await successor(at, seen.leader.currentTerm);

@@ -206,7 +206,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       case paths.socket:
         return this.#accept(request);
       case paths.abort:
-        return this.#abort();
+        return this.#abort(new URL(request.url).searchParams.has("erase"));
       default:
         return new Response(null, { status: 404 });
     }
@@ -324,9 +324,13 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     if (await learning) this.ctx.abort("the cluster was deleted, or taken back");
   }
 
-  #abort(): Response {
+  async #abort(erases: boolean): Promise<Response> {
     if (this.env.LOCAL !== "on") return new Response(null, { status: 404 });
-    this.ctx.abort("a crash was asked for");
+    // No event may reach the node between the loss of its storage and the loss of its memory.
+    await this.ctx.blockConcurrencyWhile(async () => {
+      if (erases) await this.ctx.storage.deleteAll().then(() => this.ctx.storage.sync());
+      this.ctx.abort("a crash was asked for");
+    });
     return new Response(null);
   }
 
