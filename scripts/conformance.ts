@@ -8,17 +8,8 @@ import { fileURLToPath } from "node:url";
 import { withCluster } from "../src/local/cluster.ts";
 import { attempt, currentLeader, moveLeadership, Platform } from "../src/local/requests.ts";
 import { groupsMax } from "../src/log/slot.ts";
-import { eitherVersion } from "../test/chaos/last-release.ts";
 import { groupsNow, widestOf } from "../test/chaos/world/groups.ts";
-import { deploy } from "../test/chaos/world/versions.ts";
-import {
-  groupsOption,
-  integerOption,
-  parseCommandLine,
-  runProgram,
-  UsageError,
-  urlOption,
-} from "./options.ts";
+import { groupsOption, parseCommandLine, runProgram, UsageError, urlOption } from "./options.ts";
 
 const SUITE = "test/conformance/conformance.test.ts";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
@@ -32,9 +23,8 @@ Runs the public suite of the Durable Streams protocol against a new local cluste
 how many of its tests passed. Exits with 1 if one failed.
 
   --disturb     Moves leadership to another node every two seconds
-  --groups N    The cluster has N Raft groups (default 1). --disturb and --last reach only the first
+  --groups N    The cluster has N Raft groups (default 1). --disturb reaches only the first
   --splits      Splits a group every two seconds, until there are ${groupsMax}
-  --last PLACES These run the last release, and the others the sources: 0 is the Worker, 1 to 3 are nodes, as in 0,2
   --url URL     Tests this server instead of a local cluster, with the token in CONFORMANCE_TOKEN if it needs one
   --help        Show this`;
 
@@ -44,13 +34,12 @@ await runProgram(USAGE, async () => {
       disturb: { type: "boolean", default: false },
       groups: { type: "string", default: "1" },
       splits: { type: "boolean", default: false },
-      last: { type: "string", default: "" },
       url: { type: "string" },
     },
   });
   if (values.url !== undefined) {
-    if (values.disturb || values.splits || values.groups !== "1" || values.last !== "")
-      throw new UsageError("--disturb, --splits, --groups and --last work only with the local cluster");
+    if (values.disturb || values.splits || values.groups !== "1")
+      throw new UsageError("--disturb, --splits and --groups work only with the local cluster");
     await runSuite(urlOption(values.url));
     return;
   }
@@ -59,14 +48,8 @@ await runProgram(USAGE, async () => {
   const vars = { GROUPS: String(groupsOption(values.groups)) };
   const directory = await mkdtemp(join(tmpdir(), "timberline-conformance-"));
   try {
-    const places = values.last
-      .split(",")
-      .filter(Boolean)
-      .map((place) => integerOption("last", place, 0, NODES));
-    const worker = places.length === 0 ? {} : { entryPoint: eitherVersion() };
-    const options = { data: join(directory, "data"), nodes: NODES, port: 0, vars, ...worker };
+    const options = { data: join(directory, "data"), nodes: NODES, port: 0, vars };
     await withCluster(options, async ({ url }) => {
-      await deploy(url, "last", places);
       await runDisturbed(url, [
         ...(values.disturb ? [moveLeader] : []),
         ...(values.splits ? [splitGroups] : []),
@@ -126,11 +109,7 @@ async function splitGroups(url: string, over: AbortSignal): Promise<string> {
   let groups = first;
   while (groups.length < groupsMax && (await isDue(over))) {
     groups = await groupsNow(url);
-    await attempt(
-      new URL(`/v1/clusters/main/groups/${widestOf(groups).id}/splits`, url),
-      { method: "POST" },
-      over,
-    );
+    await attempt(new URL(`/v1/cluster/groups/${widestOf(groups).id}/splits`, url), { method: "POST" }, over);
   }
   if (groups.length === first.length) throw new Error("No group has split");
   return `Groups split ${groups.length - first.length} times`;

@@ -28,11 +28,10 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --seeds A-B    These seeds (default ${SEEDS})
   --minutes M    Seeds from the first one on, until so much time is over
   --batches N    What the writers of a seed append, together (default ${BATCHES})
-  --groups N     On N Raft groups (default 1), which all run the sources. Not with --recovery or --mutants
+  --groups N     On N Raft groups (default 1). Not with --mutants
   --splits       Groups split, by hand and by load, each time beside a fault or a backup. Not with --mutants
   --auth         With tokens: the cluster refuses requests without one
   --archive      With an archive for old records
-  --recovery     As --archive, and in each seed one node gives up the others, which keep running and come back
   --mutants      Puts known faults into a copy of the Worker, and prints after how many seeds each is found
   --only TEXT    Only the faults with the text in their names
   --first        Stops at the first finding
@@ -54,7 +53,6 @@ await runProgram(USAGE, async () => {
       judge: { type: "string" },
       auth: { type: "boolean", default: false },
       archive: { type: "boolean", default: false },
-      recovery: { type: "boolean", default: false },
       mutants: { type: "boolean", default: false },
       only: { type: "string", default: "" },
     },
@@ -67,8 +65,7 @@ await runProgram(USAGE, async () => {
   }
   const batches = integerOption("batches", values.batches, 1, 100_000);
   const groups = groupsOption(values.groups);
-  if (groups > 1 && (values.recovery || values.mutants))
-    throw new UsageError("--recovery and --mutants work only with one group");
+  if (groups > 1 && values.mutants) throw new UsageError("--mutants works only with one group");
   if (values.splits && values.mutants) throw new UsageError("--mutants works only without --splits");
   if (values.mutants) {
     if (!(await findMutants(seedsOf(values), batches, values.only))) process.exitCode = 1;
@@ -77,8 +74,7 @@ await runProgram(USAGE, async () => {
   const summary = new Summary();
   const recoveriesMs: number[] = [];
   for await (const run of runSeeds(chosenSeeds(values), batches, {
-    archives: values.archive || values.recovery,
-    recovers: values.recovery,
+    archives: values.archive,
     isClosed: values.auth,
     groups,
     splits: values.splits,

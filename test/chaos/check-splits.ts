@@ -141,7 +141,6 @@ function planOf(count: number): Plan {
     consumers: [{ name: "consumer", log: logOf(2), leaseMs: thinkMsMax, workers: 3, diligence: 0.9 }],
     subscriptions: (["webhook", "pull-wake"] as const).map((type) => ({ ...subscribed, id: type, type })),
     faults: [],
-    versions: [],
     isRough: false,
     keeperThinkMsMax: thinkMsMax,
   };

@@ -12,16 +12,13 @@ import { closeLogs, createLogs, readLogs } from "./world/logs.ts";
 import type { WriterPlan } from "./world/plan.ts";
 import { FOLLOWER_PATIENCE_MS, PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
-import { placesOf, setVersion } from "./world/versions.ts";
 
 /**
  * Lets the clients of a scene work through its faults, ends the faults, and waits until all come to the end. Returns
  * the final logs. `work` runs the writers and the faults.
  */
 export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> {
-  const { plan, cluster } = scene;
-  const places = await placesOf(cluster.url);
-  await Promise.all(plan.versions.map((version, at) => setVersion(cluster.url, places[at] ?? 0, version)));
+  const { plan } = scene;
   await createLogs(scene);
   const subscriptions = await Promise.all(plan.subscriptions.map((one) => subscribe(scene, one)));
   const followers = plan.followers.map((one) => new Follower(scene, one));

@@ -8,7 +8,7 @@ import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
 import { unrepaired } from "./world/bits.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
-import { drawPlan, withArchive, withGroups, withRecovery } from "./world/draw-plan.ts";
+import { drawPlan, withArchive, withGroups } from "./world/draw-plan.ts";
 import { withSplits } from "./world/draw-splits.ts";
 import { groupQuery, groupsNow } from "./world/groups.ts";
 import { deleteLogs } from "./world/logs.ts";
@@ -22,8 +22,6 @@ export interface Run {
   readonly batches: number;
   /** Whether the cluster had an archive. */
   readonly archives: boolean;
-  /** Whether the cluster lost its majority. */
-  readonly recovers: boolean;
   /** Whether the cluster refused requests without a token. */
   readonly isClosed: boolean;
   /** How many Raft groups the cluster began with. */
@@ -48,9 +46,8 @@ const seedMsMax = WORK_PATIENCE_MS + 2 * PATIENCE_MS;
 
 /** Runs a seed on a cluster, and judges it. It is a finding too if the seed does not come to its end. */
 export async function runSeed(seed: number, batches: number, cluster: ChaosCluster): Promise<Run> {
-  const drawn = drawPlan(seed, batches);
-  const plan = cluster.recovers ? withRecovery(drawn, batches) : drawn;
-  const whole = cluster.archives ? withArchive(plan) : plan;
+  const plan = drawPlan(seed, batches);
+  const whole = cluster.archives ? withArchive(plan, batches) : plan;
   const spread = cluster.groups > 1 ? withGroups(whole, cluster.groups) : whole;
   const scene = new Scene(cluster.splits ? withSplits(spread, batches, cluster) : spread, cluster);
   const { history, findings } = await outcomeInTime(scene);
@@ -60,7 +57,6 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
     seed,
     batches,
     archives: cluster.archives,
-    recovers: cluster.recovers,
     isClosed: cluster.isClosed,
     groups: cluster.groups,
     splits: cluster.splits,

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { mutants as coreMutants } from "../../simulation/mutants/mutant-list.ts";
 import { MutatedCopy } from "../../simulation/mutants/mutated-copy.ts";
-import { unpackRelease } from "../last-release.ts";
 import type { Run } from "../run-seed.ts";
 import { runSeeds } from "../run-seeds.ts";
 import { mutants as ownMutants } from "./mutant-list.ts";
@@ -14,23 +13,13 @@ const visible = [
   "a lease excludes no one",
 ];
 
-/** Faults of the core that clients can see after a forced recovery. */
-const ofRecovery = [
-  "a volume goes before all members know of the trim",
-  "a leader does not hear that it was given up",
-];
-
-const mutants = [
-  ...ownMutants,
-  ...coreMutants.filter(({ name }) => [...visible, ...ofRecovery].includes(name)),
-];
+const mutants = [...ownMutants, ...coreMutants.filter(({ name }) => visible.includes(name))];
 
 /**
  * Puts each known fault into a copy of the Worker, and prints after how many seeds it is found. False: one is not
  * found.
  */
 export async function findMutants(seeds: readonly number[], batches: number, only: string): Promise<boolean> {
-  unpackRelease();
   const copy = new MutatedCopy(["package.json", "src", "dist/page", "test/chaos/worker"]);
   const entryPoint = join(copy.directory, "test/chaos/worker/worker.ts");
   let areFound = true;
@@ -38,8 +27,7 @@ export async function findMutants(seeds: readonly number[], batches: number, onl
     for (const mutant of mutants) copy.checkApplies(mutant);
     for (const mutant of mutants.filter(({ name }) => name.includes(only))) {
       const takeOut = copy.put(mutant);
-      const recovers = ofRecovery.includes(mutant.name);
-      const runs = runSeeds(seeds, batches, { entryPoint, archives: recovers, recovers });
+      const runs = runSeeds(seeds, batches, { entryPoint });
       const finding = await firstFinding(runs).finally(takeOut);
       areFound &&= finding !== null;
       console.log(`${mutant.name.padEnd(60)} ${finding ?? "nothing found"}`);

@@ -1,14 +1,8 @@
 /** The Worker's place in the network; the nodes have their numbers. */
 export const WORKER = 0;
 
-/** The place of a second Worker, which has its own memory of leaders and members. */
-export const FAR_WORKER = -1;
-
 /** The place of all nodes outside the group whose links are cut. */
-export const OTHER_GROUPS = -2;
-
-/** A request with this header goes to the second Worker. */
-export const FAR_HEADER = "Chaos-Far";
+export const OTHER_GROUPS = -1;
 
 /** A one-way link. */
 export interface Way {
@@ -37,6 +31,3 @@ export interface Network {
 
 /** How often each trouble struck. */
 export type Troubles = Record<"lost" | "late" | "doubled", number>;
-
-/** A program: that of the last release, or that of the sources. */
-export type Version = "last" | "present";

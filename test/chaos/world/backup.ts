@@ -1,6 +1,7 @@
 import { join } from "node:path";
-import { untilServed } from "../../../src/local/requests.ts";
 import { Program } from "../../cli/program.ts";
+import type { Append } from "../history.ts";
+import { ChaosCluster } from "./chaos-cluster.ts";
 import { readLog } from "./logs.ts";
 import type { Scene } from "./scene.ts";
 import { sign } from "./tokens.ts";
@@ -15,31 +16,42 @@ const tokenS = 600;
  * original, with all records that were acknowledged before the backup began.
  */
 export async function backUp(scene: Scene): Promise<void> {
-  const { url, directory } = scene.cluster;
-  const copy = `copy${Math.round(scene.now())}`;
-  const file = join(directory, `${copy}.backup`);
+  const { archives, isClosed, groups } = scene.cluster;
+  const copy = new ChaosCluster({ archives, isClosed, groups });
+  const file = join(copy.directory, "copy.backup");
   const acknowledged = scene.appends.filter(({ acknowledgedMs }) => acknowledgedMs !== null);
-  await run(scene, "backup", file);
-  await untilServed(new URL(`/v1/clusters/${copy}`, url), { method: "PUT" });
-  await run(scene, "restore", file, "--cluster", copy);
-  for (const { name } of scene.plan.logs) {
-    const read = (cluster: string) =>
-      readLog(new URL(`/v1/clusters/${cluster}/logs/${encodeURIComponent(name)}`, url));
-    const [restored, original] = [await read(copy), await read("main")];
-    const wrong = restored.findIndex((text, seq) => text !== original[seq]);
-    if (wrong !== -1) scene.faults.push(`${name}: the backup has another record at ${wrong}`);
-    const kept = new Set(restored);
-    const lost = acknowledged.find(
-      ({ log, records }) => log === name && !records.every((text) => kept.has(text)),
-    );
-    if (lost !== undefined)
-      scene.faults.push(`${name}: the backup lacks an acknowledged batch of ${lost.writer}`);
+  try {
+    await run(scene, scene.cluster, "backup", file);
+    await copy.start();
+    await run(scene, copy, "restore", file);
+    for (const { name } of scene.plan.logs) await compare(scene, copy, name, acknowledged);
+  } finally {
+    await copy.stop();
+    copy.remove();
   }
 }
 
+async function compare(
+  scene: Scene,
+  copy: ChaosCluster,
+  name: string,
+  acknowledged: readonly Append[],
+): Promise<void> {
+  const read = ({ url }: ChaosCluster) => readLog(new URL(`/v1/logs/${encodeURIComponent(name)}`, url));
+  const [restored, original] = [await read(copy), await read(scene.cluster)];
+  const wrong = restored.findIndex((text, seq) => text !== original[seq]);
+  if (wrong !== -1) scene.faults.push(`${name}: the backup has another record at ${wrong}`);
+  const kept = new Set(restored);
+  const lost = acknowledged.find(
+    ({ log, records }) => log === name && !records.every((text) => kept.has(text)),
+  );
+  if (lost !== undefined)
+    scene.faults.push(`${name}: the backup lacks an acknowledged batch of ${lost.writer}`);
+}
+
 /** Runs a command until it succeeds. Throws if it never does. */
-async function run(scene: Scene, ...args: readonly string[]): Promise<void> {
-  const { url, directory, isClosed } = scene.cluster;
+async function run(scene: Scene, cluster: ChaosCluster, ...args: readonly string[]): Promise<void> {
+  const { url, directory, isClosed } = cluster;
   const token = isClosed ? { TIMBERLINE_TOKEN: await sign(tokenS) } : {};
   const program = new Program(directory, { TIMBERLINE_URL: url, ...token });
   for (let attempt = 1; ; attempt += 1) {

@@ -1,6 +1,8 @@
+import { fileURLToPath } from "node:url";
 import { LocalCluster } from "../../cluster/local-cluster.ts";
-import { eitherVersion } from "../last-release.ts";
 import { SECRET, useTokens } from "./tokens.ts";
+
+const chaosWorker = fileURLToPath(new URL("../worker/worker.ts", import.meta.url));
 
 /**
  * Short times, so that a seed sees elections, moves of leadership to the writers, and sleep. A storage that one seed does not
@@ -26,8 +28,6 @@ const splitVars = { SPLIT_AFTER_MS: String(SPLIT_AFTER_MS), SPLIT_WRITES_PER_SEC
 export class ChaosCluster extends LocalCluster {
   /** Whether it has an archive. */
   readonly archives: boolean;
-  /** Whether it loses its majority in each seed. It must have an archive then. */
-  readonly recovers: boolean;
   /** Whether it refuses requests without a token. */
   readonly isClosed: boolean;
   /** How many Raft groups it begins with. */
@@ -38,9 +38,8 @@ export class ChaosCluster extends LocalCluster {
 
   /** `entryPoint`: another Worker than the production one, with the same interface. `ownVars` win over all others. */
   constructor({
-    entryPoint = eitherVersion(),
+    entryPoint = chaosWorker,
     archives = false,
-    recovers = false,
     isClosed = false,
     groups = 1,
     splits = false,
@@ -57,7 +56,6 @@ export class ChaosCluster extends LocalCluster {
     if (isClosed) useTokens();
     super({ entryPoint, vars: { ...all, ...ownVars }, onLog: ({ message }) => this.#onLog(message) });
     this.archives = archives;
-    this.recovers = recovers;
     this.isClosed = isClosed;
     this.groups = groups;
     this.splits = splits;

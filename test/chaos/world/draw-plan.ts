@@ -1,5 +1,4 @@
 import { Random } from "../../simulation/world/random.ts";
-import type { Version } from "../worker/network.ts";
 import { groupIds, groupOfLog } from "./groups.ts";
 import type {
   ConsumerPlan,
@@ -27,12 +26,6 @@ export const followerForms: readonly FollowerForm[] = [
   "stream-events",
   "stream-poll",
 ];
-const changesOfVersion: readonly FaultKind[] = [
-  "upgrade a node",
-  "downgrade a node",
-  "upgrade all",
-  "roll back all",
-];
 const faultKinds: readonly FaultKind[] = [
   "crash leader",
   "crash leader",
@@ -52,25 +45,22 @@ const faultKinds: readonly FaultKind[] = [
   "cut one way",
   "rough network",
   "shift the clock",
-  ...changesOfVersion,
 ];
-/** Probability that the Worker, and each node, begins as the last release. */
-const oldShares: readonly number[] = [0, 0, 0.3, 0.5, 1];
 
 /** Faults that the strict runtime makes. Each seed has all of them. */
 const platformFaults: readonly FaultKind[] = ["late alarms", "retried calls", "two lives"];
 
-/** How often a seed kills the whole process. */
-const kills = 0.15;
-
-/** How often a seed damages rows. */
-const flips = 0.3;
+/** Faults that take long, each with the share of the seeds that have it. */
+const rareFaults: readonly (readonly [FaultKind, number])[] = [
+  ["kill process", 0.15],
+  ["flip bits", 0.2],
+];
 
 /** Draws all that a seed decides. `batches`: of all writers together. */
 export function drawPlan(seed: number, batches: number): Plan {
   const random = new Random(seed);
   const logs = draws(random.between(1, 3), (at) => drawLog(random, `seed${seed}/log${at}`));
-  const plan = {
+  return {
     seed,
     logs,
     writers: drawWriters(random, logs, batches),
@@ -79,49 +69,31 @@ export function drawPlan(seed: number, batches: number): Plan {
     consumers: draws(random.below(3), (at) => drawConsumer(random, logs, at)),
     subscriptions: draws(random.below(3), (at) => drawSubscription(random, `seed${seed}-sub${at}`)),
     faults: drawFaults(random, batches),
-    versions: drawVersions(random),
     isRough: random.chance(0.8),
   };
-  const drawn = random.chance(flips) ? withDamage(plan) : plan;
-  const faults = [...drawn.faults, ...platformFaults.map((kind) => drawFault(random, kind, batches))];
-  return { ...drawn, faults: faults.toSorted((a, b) => a.at - b.at) };
 }
 
-/** The plan with damaged rows. */
-const withDamage = (plan: Plan): Plan => ({ ...plan, faults: afterDeployments(plan.faults, "flip bits") });
-
-/** The plan for a cluster with an archive. Nothing fills such a cluster, so the archive fails instead. */
-export const withArchive = (plan: Plan): Plan => ({
-  ...plan,
-  faults: afterDeployments(plan.faults, "lose the archive").map((fault) =>
-    fault.kind === "fill the storage" ? { ...fault, kind: "lose the archive" } : fault,
-  ),
-});
-
-/** Adds a fault of this kind after each change of version, so that both versions meet it. */
-const afterDeployments = (faults: readonly FaultPlan[], kind: FaultKind): readonly FaultPlan[] =>
-  faults.flatMap((fault) => (changesOfVersion.includes(fault.kind) ? [fault, { ...fault, kind }] : [fault]));
-
-/** The plan with a forced recovery. No rows are damaged, because a survivor has no peer with good copies. */
-export function withRecovery(plan: Plan, batches: number): Plan {
-  const loss = drawFault(new Random(~plan.seed), "lose the majority", batches);
-  const others = plan.faults.filter(({ kind }) => kind !== "flip bits");
-  return { ...plan, faults: [...others, loss].toSorted((a, b) => a.at - b.at) };
+/** The plan for a cluster with an archive, which fails at least once. Nothing fills such a cluster, so the archive fails instead. */
+export function withArchive(plan: Plan, batches: number): Plan {
+  const others = plan.faults.map(
+    (fault): FaultPlan =>
+      fault.kind === "fill the storage" ? { ...fault, kind: "lose the archive" } : fault,
+  );
+  return {
+    ...plan,
+    faults: inOrder([...others, drawFault(new Random(~plan.seed), "lose the archive", batches)]),
+  };
 }
 
-/**
- * The plan for a cluster with several groups. Each fault strikes one of them, most often a group with a log of the writers. All
- * run the sources, so a change of version becomes a crash.
- */
+/** The plan for a cluster with several groups. Each fault strikes one of them, most often a group with a log of the writers. */
 export function withGroups(plan: Plan, count: number): Plan {
   const random = new Random(plan.seed + count);
   const busy = plan.logs.map(({ name }) => groupOfLog(name, count));
   const faults = plan.faults.map((fault) => ({
     ...fault,
-    kind: changesOfVersion.includes(fault.kind) ? "crash leader" : fault.kind,
     group: random.pick(random.chance(0.6) ? busy : groupIds(count)),
   }));
-  return { ...plan, faults, versions: plan.versions.map(() => "present") };
+  return { ...plan, faults };
 }
 
 /** The streams that a plan's subscriptions cover, without wake streams. */
@@ -200,18 +172,17 @@ function drawSubscription(random: Random, id: string): SubscriptionPlan {
   };
 }
 
-function drawVersions(random: Random): readonly Version[] {
-  const share = random.pick(oldShares);
-  return draws(1 + nodes, () => (random.chance(share) ? "last" : "present"));
-}
-
 function drawFaults(random: Random, batches: number): readonly FaultPlan[] {
   const chosen = faultKinds.filter(() => random.chance(0.6));
   const some = chosen.length === 0 ? faultKinds : chosen;
   const faults = draws(random.between(2, 6), () => drawFault(random, random.pick(some), batches));
-  const killed = random.chance(kills) ? [drawFault(random, "kill process", batches)] : [];
-  return [...faults, ...killed].toSorted((a, b) => a.at - b.at);
+  const rare = rareFaults.filter(([, share]) => random.chance(share)).map(([kind]) => kind);
+  const added = [...rare, ...platformFaults].map((kind) => drawFault(random, kind, batches));
+  return inOrder([...faults, ...added]);
 }
+
+const inOrder = (faults: readonly FaultPlan[]): readonly FaultPlan[] =>
+  faults.toSorted((a, b) => a.at - b.at);
 
 function drawFault(random: Random, kind: FaultKind, batches: number): FaultPlan {
   return { kind, at: random.below(Math.ceil(batches * 0.9)), place: random.below(nodes) };

@@ -23,8 +23,6 @@ const ofOldGroup: readonly FaultKind[] = [
   "rough network",
   "late alarms",
   "two lives",
-  "roll back all",
-  "upgrade all",
   "back up",
   "back up",
 ];
@@ -39,8 +37,8 @@ const thinkMsMax = 100;
 const keeperThinkMsMax = 300;
 
 /**
- * The plan for a cluster whose groups split. It has two to four splits, each beside a fault of its own, and one more beside a forced
- * recovery. Most faults strike a group with a log of the writers. In half of the seeds the first split is by load.
+ * The plan for a cluster whose groups split. It has two to four splits, each beside a fault of its own.
+ * Most faults strike a group with a log of the writers. In half of the seeds the first split is by load.
  */
 export function withSplits(plan: Plan, batches: number, { groups, archives }: ChaosCluster): Plan {
   const random = new Random(plan.seed ^ 0x5_9117);
@@ -63,11 +61,7 @@ export function withSplits(plan: Plan, batches: number, { groups, archives }: Ch
       split: drawSplit(random, by, kind),
     };
   });
-  const drawn = plan.faults.map((fault) => ({
-    ...fault,
-    slot: drawSlot(),
-    ...(fault.kind === "lose the majority" && { split: drawSplit(random, "hand", fault.kind) }),
-  }));
+  const drawn = plan.faults.map((fault) => ({ ...fault, slot: drawSlot() }));
   // A split by load needs writes in both halves of the first group.
   const loaded = [0, (0.75 * SLOTS) / groups].map(
     (slot): LogPlan => ({ name: nameAfter(slot, `seed${plan.seed}/load`), kind: "text", closes: false }),

@@ -8,12 +8,10 @@ import { backUp } from "./backup.ts";
 import { flipBits } from "./bits.ts";
 import { fillStorage } from "./fill-storage.ts";
 import { groupName, groupQuery, groupWith } from "./groups.ts";
-import { loseMajority } from "./lost-majority.ts";
 import type { FaultPlan } from "./plan.ts";
 import { PATIENCE_MS, type Scene } from "./scene.ts";
 import { besideSplit } from "./splits.ts";
 import { until } from "./until.ts";
-import { deploy } from "./versions.ts";
 
 /** How often the deliverer is aborted in a row, each time in the middle of something else. */
 const deliverersLost = 5;
@@ -77,7 +75,7 @@ async function cause(
         await ask(scene, "POST", `/chaos/abort?place=${WORKER}`);
       return;
     case "move leadership":
-      await ask(scene, "POST", `/v1/clusters/main/leader${groupQuery(group)}`, { node });
+      await ask(scene, "POST", `/v1/cluster/leader${groupQuery(group)}`, { node });
       return;
     case "cut all lines":
       return scene.cutLines();
@@ -115,22 +113,12 @@ async function cause(
       return disturb(scene, { cuts: [], trouble: 0, aheadMs: shiftsMs[place % shiftsMs.length] ?? 0 });
     case "lose the archive":
       return disturb(scene, { cuts: [], trouble: 0, losesArchive: true });
-    case "lose the majority":
-      return loseMajority(scene, group);
-    case "upgrade a node":
-      return deploy(scene.cluster.url, "present", [node], group);
-    case "downgrade a node":
-      return deploy(scene.cluster.url, "last", [node], group);
-    case "upgrade all":
-      return deploy(scene.cluster.url, "present", [...others, WORKER, node], group);
-    case "roll back all":
-      return deploy(scene.cluster.url, "last", [...others, WORKER, node], group);
     case "crash new nodes":
       return into === undefined ? undefined : crashNew(scene, into, place);
     case "cut the groups apart":
       return cut(nodes.flatMap((one) => bothWays(one, OTHER_GROUPS)));
     case "cancel the split":
-      if (into !== undefined) await ask(scene, "DELETE", `/v1/clusters/main/groups/${group}/splits/${into}`);
+      if (into !== undefined) await ask(scene, "DELETE", `/v1/cluster/groups/${group}/splits/${into}`);
       return;
     case "back up":
       return backUp(scene);
@@ -165,7 +153,7 @@ async function replace(scene: Scene, group: string, node: number): Promise<void>
   const { configuration, members } = await statusIn(scene, group);
   const region = members.find(({ id }) => id === node)?.region;
   const change = { add: [{ region }], remove: [node], expected_index: configuration.index };
-  await ask(scene, "POST", `/v1/clusters/main/members${groupQuery(group)}`, change);
+  await ask(scene, "POST", `/v1/cluster/members${groupQuery(group)}`, change);
   const isComplete = async () => (await statusIn(scene, group)).configuration.state === "stable";
   if (!(await until(isComplete, PATIENCE_MS))) throw new Error("a change of the members never ended");
 }

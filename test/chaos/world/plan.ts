@@ -1,5 +1,3 @@
-import type { Version } from "../worker/network.ts";
-
 /** The kind of a log's records: texts, JSON strings, or texts that Durable Streams show as bytes. */
 export type LogKind = "text" | "json" | "plain";
 
@@ -121,14 +119,6 @@ export type FaultKind =
   | "flip bits"
   /** For a while, calls to the archive fail. */
   | "lose the archive"
-  /** One node gives up the others by force. They keep running, and come back later. */
-  | "lose the majority"
-  /** A node starts again with the program of the sources, or with that of the last release. */
-  | "upgrade a node"
-  | "downgrade a node"
-  /** The Worker and all nodes do, one after the other. */
-  | "upgrade all"
-  | "roll back all"
   /** The nodes of the group that is being split off crash, born or not. */
   | "crash new nodes"
   /** For a while, the nodes of a group and those of all others don't reach each other. */
@@ -167,8 +157,6 @@ export interface Plan {
   readonly consumers: readonly ConsumerPlan[];
   readonly subscriptions: readonly SubscriptionPlan[];
   readonly faults: readonly FaultPlan[];
-  /** The versions at the beginning: that of the Worker, and then those of the nodes. */
-  readonly versions: readonly Version[];
   /** Whether connections break and are slow. If not, only faults and the clients end them. */
   readonly isRough: boolean;
   /** The longest pause before a request of the client that uses a log alone, ms; by default a short one. */

@@ -59,7 +59,7 @@ export async function besideSplit(
 export async function splitByHand(scene: Scene, { id }: Group): Promise<string | null> {
   let into: string | null = null;
   const isPlanned = async (): Promise<boolean> => {
-    const answer = await ask(scene, "POST", `/v1/clusters/main/groups/${id}/splits`);
+    const answer = await ask(scene, "POST", `/v1/cluster/groups/${id}/splits`);
     into = (answer as { readonly into?: string } | null)?.into ?? null;
     return into !== null;
   };
