@@ -140,6 +140,7 @@ export default defineConfig({
                 HEARTBEAT_MS: "300",
                 SLEEP_AFTER_MS: "0",
                 LOCAL: "on",
+                PLAN: "paid",
               },
               r2Buckets: ["BACKUPS"],
               durableObjects: {

@@ -211,7 +211,7 @@ tests:
               runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
           - exp_labels: { severity: warning, cluster: eu, group: 0, mark: storage, reason: groups-max }
             exp_annotations:
-              summary: Group 0 of eu is over its mark of storage and does not split, so raise GROUPS_MAX or use another cluster.
+              summary: Group 0 of eu is over its mark of storage and does not split, so put new logs into the cluster of another Worker.
               runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
 
   - name: a damaged row is not replaced

@@ -99,7 +99,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Group {{ $labels.group }} of {{ $labels.cluster }} is over its mark of {{ $labels.mark }} and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}raise GROUPS_MAX or use another cluster{{ end }}.
+          summary: Group {{ $labels.group }} of {{ $labels.cluster }} is over its mark of {{ $labels.mark }} and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
           runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
 
       - alert: TimberlineSubscriptionFails

@@ -7,7 +7,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster } from "./local/cluster.ts";
-import { variableNames } from "./local/manifest.ts";
+import { isLocalVariable, variableNames } from "./local/manifest.ts";
 import { bearer, crashNode, currentLeader, moveLeadership } from "./local/requests.ts";
 
 /** The options of a cluster for tests. */
@@ -55,7 +55,7 @@ const quick = { ELECTION_TIMEOUT_MS: "500", HEARTBEAT_MS: "50" };
  */
 export async function startTimberline(options: StartOptions = {}): Promise<LocalTimberline> {
   const { nodes = 3, port = 0, token } = options;
-  const unknown = Object.keys(options.vars ?? {}).find((name) => !variableNames.includes(name));
+  const unknown = Object.keys(options.vars ?? {}).find((name) => !isLocalVariable(name));
   if (unknown !== undefined)
     throw new TypeError(`${unknown} is not a variable of the Worker. There are ${variableNames.join(", ")}.`);
   const data = options.data ?? (await mkdtemp(join(tmpdir(), "timberline-")));

@@ -39,7 +39,7 @@ const characters = (value: number): string => `${count(value)} characters`;
 
 const disconnected = ["the connection is closed"] as const;
 
-const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax } = optionsFrom({});
+const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax } = optionsFrom({ PLAN: "paid" });
 
 /** The greatest value of a parameter that reads take. */
 function ofRead(name: string): number {
@@ -88,8 +88,13 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
   "A cluster": [
     ["nodes; an odd number when the cluster is made", count(NODES_MAX), "cluster-size"],
     [
-      "storage of all its logs: that of one Durable Object (`STORAGE_MAX_BYTES`), with a reserve of 268 MB",
+      'storage of a group with `PLAN = "paid"`: that of one Durable Object, with a reserve of 268 MB',
       `${storageBytesMax / 1e9} GB`,
+      "storage-full",
+    ],
+    [
+      "storage of a group on the free plan, with a reserve of a quarter; less if the cluster has more than five nodes",
+      `${optionsFrom({ PLAN: "free" }).storageBytesMax / 1e9} GB`,
       "storage-full",
     ],
     ["appends that wait for their majority", mebibytes(uncommittedBytesMax / 2), "too-many-requests"],

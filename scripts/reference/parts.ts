@@ -3,7 +3,6 @@ import { limits } from "./limits.ts";
 import { operations } from "./operations.ts";
 import { clientProblems, subscriptionProblems } from "./other-problems.ts";
 import { problems } from "./problems.ts";
-import { variables } from "./variables.ts";
 
 /** What the pages of the docs take from the code, by the names in their marks. */
 const parts: Readonly<Record<string, () => string>> = {
@@ -20,7 +19,6 @@ const parts: Readonly<Record<string, () => string>> = {
   limits,
   problems,
   "subscription-problems": subscriptionProblems,
-  variables,
 };
 
 function ofCommandLine(part: "commands" | "options"): string {

@@ -83,9 +83,9 @@ export interface GroupSplit {
 
 /** Why a group does not split by itself, although it needs relief. */
 export interface GroupOverload {
-  /** `load`: more writes than `SPLIT_WRITES_PER_SECOND`. `storage`: half of it is used. */
+  /** `load`: more than 300 writes a second. `storage`: half of it is used. */
   readonly mark: "load" | "storage";
-  /** `uneven`: a split would not help, as with one busy log. `groups-max`: `GROUPS_MAX` allows no further split. */
+  /** `uneven`: a split would not help, as with one busy log. `groups-max`: the group is as small as a group can be. */
   readonly reason: "uneven" | "groups-max";
 }
 

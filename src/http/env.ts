@@ -3,7 +3,7 @@ import type { Limits } from "../log/documents.ts";
 import { type AdmittingVars, asksForToken } from "./auth/asks-for-token.ts";
 import type { Problem } from "./problem.ts";
 
-/** The bindings of the Worker; see wrangler.toml, which also has the defaults of the variables. */
+/** The bindings of the Worker; docs/reference/variables.md explains the variables, and has their defaults. */
 export interface Env extends AdmittingVars {
   readonly NODES: DurableObjectNamespace;
   /** The Durable Objects that deliver the wakes of subscriptions, one for each cluster. */

@@ -383,7 +383,7 @@ export const problemTable = {
     status: 507,
     title: "The cluster's storage is full",
     description:
-      "The nodes have no room for these records, or for this log. Nothing was written, and further attempts are refused until there is room: trim or delete logs. Smaller batches may still fit. Reads, trims and deletions still work, and existing consumers can still move. See docs/guides/operating.md.",
+      "The nodes have no room for these records, or for this log. Nothing was written, and further attempts are refused until there is room: trim or delete logs. If your account is on the paid plan, check that the variable `PLAN` says so. Smaller batches may still fit. Reads, trims and deletions still work, and existing consumers can still move. See docs/guides/operating.md.",
   },
   "quota-exceeded": {
     status: 403,

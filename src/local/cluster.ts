@@ -108,6 +108,7 @@ function variables(options: LockedOptions, { path, groups }: DataDirectory) {
     // The nodes, the Worker and the deliverer share one thread here.
     TENANT_SHARE: String(optionsFrom({}).tenantShare / (options.nodes + 2)),
     LOCAL: "on",
+    PLAN: "paid",
     PUBLIC_LOGS: "on",
     STORAGE_MAX_BYTES: String(storageShare(path, options.nodes * groups)),
     ...options.vars,

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { testKnobs } from "../node/options.ts";
 
 interface Manifest {
   readonly version: string;
@@ -18,29 +19,21 @@ export function manifest(): Manifest {
   return JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as Manifest;
 }
 
-// The next two constants repeat wrangler.toml, because the installed package has no such file. A test compares them.
-
-/** A local cluster behaves like a cluster that is deployed with this date. */
+/** A local cluster behaves like a cluster that is deployed with this date. It repeats wrangler.toml, which the package does not have. */
 export const compatibilityDate = "2026-10-20";
 
-/** The Worker's variables and secrets. */
+/** The Worker's variables and secrets, in the order of docs/reference/variables.md. */
 export const variableNames: readonly string[] = [
+  "PLAN",
+  "CLUSTER",
   "REGIONS",
   "JURISDICTION",
   "GROUPS",
-  "GROUPS_MAX",
-  "SPLIT_WRITES_PER_SECOND",
-  "SPLIT_AFTER_MS",
   "ELECTION_TIMEOUT_MS",
-  "HEARTBEAT_MS",
   "LEADER_REGIONS",
   "FOLLOW_WRITERS",
-  "WRITERS_WINDOW_MS",
-  "SLEEP_AFTER_MS",
   "TENANT_SHARE",
-  "STORAGE_MAX_BYTES",
   "ARCHIVE_AFTER_BYTES",
-  "ARCHIVE_VOLUME_BYTES",
   "ERASE_AFTER_MS",
   "BACKUPS_KEEP",
   "TRACE",
@@ -57,3 +50,6 @@ export const variableNames: readonly string[] = [
   "JWT_SECRET",
   "JWT_SECRET_PREVIOUS",
 ];
+
+/** Whether a local cluster reads a variable of this name. */
+export const isLocalVariable = (name: string): boolean => [...variableNames, ...testKnobs].includes(name);

@@ -5,7 +5,6 @@ import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { basename, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { MiniflareOptions } from "miniflare";
-import { optionsFrom } from "../node/options.ts";
 import { type Conditions, refusalNotice } from "../strict/rules.ts";
 import { loadMiniflare } from "./miniflare.ts";
 import { modulesOf } from "./worker-script.ts";
@@ -204,7 +203,7 @@ export function storageShare(directory: string, nodes: number): number {
   const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
   const used = files.reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);
   const share = Math.floor((freeBytes(directory) + used) / nodes) - besideBytes;
-  return Math.max(shareMin, Math.min(share, optionsFrom({}).storageBytesMax));
+  return Math.max(shareMin, share);
 }
 
 /** The free space below which the disk counts as full, bytes. Then a batch may not find room on all nodes. */

@@ -1,4 +1,4 @@
-import { groupCounts } from "../log/slot.ts";
+import { groupsMax } from "../log/slot.ts";
 import type { Options } from "../raft/types.ts";
 import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
 import { ELECTION_TIMEOUT_MS } from "../transport/time.ts";
@@ -6,27 +6,36 @@ import type { ArchiveOptions } from "./archive/archiver.ts";
 import type { WriterOptions } from "./chores/writers.ts";
 import type { SplitOptions } from "./groups/growth.ts";
 
-/** The defaults of the variables. wrangler.toml has the same values, and explains them. */
+/** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
 const defaults = {
+  PLAN: "free",
   ELECTION_TIMEOUT_MS,
-  HEARTBEAT_MS: "500",
-  /** Location hints, separated by commas, the best first. */
   LEADER_REGIONS: "",
-  /** "on" or "off". */
   FOLLOW_WRITERS: "on",
-  WRITERS_WINDOW_MS: "10000",
-  SLEEP_AFTER_MS: "1000",
   TENANT_SHARE,
-  STORAGE_MAX_BYTES: "10000000000",
-  GROUPS_MAX: "16",
-  SPLIT_WRITES_PER_SECOND: "300",
-  SPLIT_AFTER_MS: "180000",
   ARCHIVE_AFTER_BYTES: "",
-  ARCHIVE_VOLUME_BYTES: "8388608",
 };
 
-/** The variables of wrangler.toml that a node reads. */
-export type NodeVars = Readonly<typeof defaults>;
+/**
+ * Constants that a test may change, so that it need not wait for minutes or write gigabytes. A variable of the same name does that,
+ * but only on a local cluster: a deployed node ignores it.
+ */
+export const testKnobs = [
+  "HEARTBEAT_MS",
+  "SLEEP_AFTER_MS",
+  "WRITERS_WINDOW_MS",
+  "STORAGE_MAX_BYTES",
+  "SPLIT_WRITES_PER_SECOND",
+  "SPLIT_AFTER_MS",
+  "ARCHIVE_VOLUME_BYTES",
+] as const;
+
+type Knob = (typeof testKnobs)[number];
+
+/** The variables of the Worker that make the options of a node. */
+export type NodeVars = {
+  readonly [Name in keyof typeof defaults | "REGIONS" | "GROUPS" | "LOCAL" | Knob]?: string;
+};
 
 /** Options that are the same for all nodes. The rank of each node follows from its region. */
 export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
@@ -59,65 +68,65 @@ const storageBytesMin = 1_000_000;
 /** Leadership moves to a member that carries this many windows. After a move it stays for twice as many windows. */
 const writersWindows = 6;
 
+/** Two heartbeats in a row may be lost or late without an election: see decision 13. */
+const heartbeatsPerTimeout = 4;
+
+/** What Cloudflare lets one object store, and on the free plan the whole account, bytes. */
+const platformBytes = { paid: 10_000_000_000, free: 1_000_000_000, freeAccount: 5_000_000_000 };
+
 /** Reads the options from variables. Throws if one is invalid: a node must not guess its timing. */
-export function optionsFrom(given: Partial<NodeVars>): NodeOptions {
+export function optionsFrom(given: NodeVars): NodeOptions {
   const vars = { ...defaults, ...given };
-  const electionTimeoutMs = milliseconds("ELECTION_TIMEOUT_MS", vars.ELECTION_TIMEOUT_MS);
-  const heartbeatMs = milliseconds("HEARTBEAT_MS", vars.HEARTBEAT_MS);
-  if (heartbeatMs * 2 > electionTimeoutMs) {
-    throw new RangeError("ELECTION_TIMEOUT_MS must be at least twice HEARTBEAT_MS");
-  }
+  const constant = (name: Knob, value: number, min = 1): number => {
+    const text = vars.LOCAL === "on" ? vars[name] : undefined;
+    return text === undefined ? value : whole(name, text, min);
+  };
+  const electionTimeoutMs = whole("ELECTION_TIMEOUT_MS", vars.ELECTION_TIMEOUT_MS);
+  const heartbeatMs = constant("HEARTBEAT_MS", Math.ceil(electionTimeoutMs / heartbeatsPerTimeout));
+  if (heartbeatMs * 2 > electionTimeoutMs)
+    throw new RangeError(`ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`);
+  const isPaid = oneOf("PLAN", vars.PLAN, "free", "paid") === "paid";
+  const planBytes = isPaid ? platformBytes.paid : freeShare(vars);
   return {
     electionTimeoutMs,
     heartbeatMs,
     checkQuorum: true,
-    sleepAfterMs: vars.SLEEP_AFTER_MS === "0" ? 0 : milliseconds("SLEEP_AFTER_MS", vars.SLEEP_AFTER_MS),
+    sleepAfterMs: constant("SLEEP_AFTER_MS", 1_000, 0),
     inflightMax: 8,
     appendBytesMax: 524_288,
     uncommittedBytesMax: 16_777_216,
     tailEntries: 10_000,
     tailBytes: 67_108_864,
     deadRowsMax: 250,
-    storageBytesMax: whole("STORAGE_MAX_BYTES", vars.STORAGE_MAX_BYTES, "bytes", storageBytesMin),
+    storageBytesMax: Math.min(planBytes, constant("STORAGE_MAX_BYTES", planBytes, storageBytesMin)),
     requestsMax: 4_096,
     readersMax: 2_048,
     tenantShare: tenantShareOf(vars),
     leaderRegions: listOf(vars.LEADER_REGIONS),
-    followWriters: isOn("FOLLOW_WRITERS", vars.FOLLOW_WRITERS),
-    writers: writerOptions(milliseconds("WRITERS_WINDOW_MS", vars.WRITERS_WINDOW_MS)),
-    archive: archiveOptions(vars),
-    split: splitOptions(vars),
+    followWriters: oneOf("FOLLOW_WRITERS", vars.FOLLOW_WRITERS, "on", "off") === "on",
+    writers: writerOptions(constant("WRITERS_WINDOW_MS", 10_000)),
+    archive: archiveOptions(vars.ARCHIVE_AFTER_BYTES, constant("ARCHIVE_VOLUME_BYTES", 8_388_608)),
+    split: {
+      // The copy of a split can use up a free account's storage, and its rows for the day.
+      groupsMax: isPaid ? groupsMax : 1,
+      writesPerSecond: constant("SPLIT_WRITES_PER_SECOND", 300),
+      afterMs: constant("SPLIT_AFTER_MS", 180_000),
+    },
   };
 }
 
-function splitOptions({
-  GROUPS_MAX: max,
-  SPLIT_WRITES_PER_SECOND: rate,
-  SPLIT_AFTER_MS: after,
-}: NodeVars): SplitOptions {
-  const groupsMax = groupCounts.find((count) => String(count) === max);
-  if (groupsMax === undefined)
-    throw new RangeError(
-      `GROUPS_MAX must be one of ${groupCounts.join(", ")}, but is ${JSON.stringify(max)}`,
-    );
-  const writesPerSecond = whole("SPLIT_WRITES_PER_SECOND", rate, "writes");
-  return { groupsMax, writesPerSecond, afterMs: milliseconds("SPLIT_AFTER_MS", after) };
+/** What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's storage. */
+function freeShare({ REGIONS = "", GROUPS }: NodeVars): number {
+  const nodes = (listOf(REGIONS).length || 3) * Math.max(1, Number(GROUPS) || 1);
+  return Math.min(platformBytes.free, Math.floor(platformBytes.freeAccount / nodes));
 }
 
 /** A volume is read in parts, so that a page does not need all of it. */
 const partBytesMax = 1_048_576;
 
-/** A node holds two copies of a volume while it writes the volume, and a Durable Object has 128 MB of memory. */
-const volumeBytesMax = 33_554_432;
-
-function archiveOptions(vars: NodeVars): ArchiveOptions {
-  const { ARCHIVE_AFTER_BYTES: after, ARCHIVE_VOLUME_BYTES: size } = vars;
-  const volumeBytes = whole("ARCHIVE_VOLUME_BYTES", size, "bytes");
-  if (volumeBytes > volumeBytesMax)
-    throw new RangeError(`ARCHIVE_VOLUME_BYTES must be at most ${volumeBytesMax}, but is ${size}`);
-  const afterBytes = after === "" ? null : whole("ARCHIVE_AFTER_BYTES", after, "bytes");
+function archiveOptions(after: string, volumeBytes: number): ArchiveOptions {
   return {
-    rule: { afterBytes, afterAgeMs: null },
+    rule: { afterBytes: after === "" ? null : whole("ARCHIVE_AFTER_BYTES", after), afterAgeMs: null },
     volumeBytes,
     partBytes: Math.min(volumeBytes, partBytesMax),
     lookMs: 1_000,
@@ -131,18 +140,16 @@ function writerOptions(windowMs: number): WriterOptions {
   return { windowMs, windows: writersWindows, share: 0.6, appendsMin: 10, coolDownMs };
 }
 
-function isOn(name: string, value: string): boolean {
-  if (value === "on" || value === "off") return value === "on";
-  throw new RangeError(`${name} must be "on" or "off", but is ${JSON.stringify(value)}`);
+function oneOf<Word extends string>(name: string, value: string, ...words: readonly Word[]): Word {
+  const word = words.find((one) => one === value);
+  if (word !== undefined) return word;
+  throw new RangeError(`${name} must be "${words.join('" or "')}", but is ${JSON.stringify(value)}`);
 }
 
-const milliseconds = (name: string, value: string): number => whole(name, value, "milliseconds");
-
-function whole(name: string, value: string, unit: string, min = 1): number {
+function whole(name: string, value: string, min = 1): number {
   const number = Number(value);
-  if (Number.isInteger(number) && number >= min) return number;
-  const least = min > 1 ? `, at least ${min},` : ",";
-  throw new RangeError(`${name} must be a whole number of ${unit}${least} but is ${JSON.stringify(value)}`);
+  if (value !== "" && Number.isInteger(number) && number >= min) return number;
+  throw new RangeError(`${name} must be a whole number, at least ${min}, but is ${JSON.stringify(value)}`);
 }
 
 function listOf(value: string): readonly string[] {

@@ -22,7 +22,7 @@ export const costMs = {
   byteTaken: 40 / 1_048_576,
 } as const;
 
-/** The default of the variable `TENANT_SHARE`. wrangler.toml has the same value. */
+/** The default of the variable `TENANT_SHARE`. */
 export const TENANT_SHARE = "0.25";
 
 /** The share that the variable `TENANT_SHARE` names. Throws if it is invalid. */

@@ -75,7 +75,7 @@ export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
 /** Why a group does not split by itself, although its load or its storage is over the mark. */
 export interface Overload {
   readonly mark: "load" | "storage";
-  /** `uneven`: one half of the slots has most of it, as with one busy log. `groups-max`: `GROUPS_MAX` forbids it. */
+  /** `uneven`: one half of the slots has most of it, as with one busy log. `groups-max`: the group is as small as it may get. */
   readonly reason: "uneven" | "groups-max";
 }
 

@@ -49,10 +49,9 @@ export function stuckText(split: GroupSplit): string | null {
 
 /** Why a group over a mark does not split, and what to do. */
 export function overloadText({ mark, reason }: GroupOverload): string {
-  const over =
-    mark === "load" ? "it takes more writes than `SPLIT_WRITES_PER_SECOND`" : "half of its storage is used";
+  const over = mark === "load" ? "it takes too many writes" : "half of its storage is used";
   if (reason === "groups-max")
-    return `It serves, but ${over}, and \`GROUPS_MAX\` allows no further split. Raise that variable. If it is 16 already, put new logs into another cluster.`;
+    return `It serves, but ${over}, and it is too small to split again. Put new logs into the cluster of another Worker.`;
   const todo =
     mark === "load"
       ? "one busy log, or a few, take most of the writes. Send larger batches, or spread the records over more logs."

@@ -1,9 +1,9 @@
-import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { rankIn } from "../../src/node/chores/placement.ts";
-import { optionsFrom } from "../../src/node/options.ts";
+import { optionsFrom, testKnobs } from "../../src/node/options.ts";
 
 const vars = {
+  LOCAL: "on",
   ELECTION_TIMEOUT_MS: "3000",
   HEARTBEAT_MS: "500",
   SLEEP_AFTER_MS: "10000",
@@ -12,24 +12,22 @@ const vars = {
   WRITERS_WINDOW_MS: "10000",
 };
 
-/** The variables of wrangler.toml. */
-function deployedVars(): Readonly<Record<string, string>> {
-  const text = readFileSync(new URL("../../wrangler.toml", import.meta.url), "utf8");
-  return Object.fromEntries(
-    Array.from(text.matchAll(/^([A-Z_]+) = "(.*)"$/gm), ([, name, value]) => [name, value]),
-  );
-}
-
-it("without variables, a Worker behaves as wrangler.toml says", () => {
-  const deployed = deployedVars();
-  expect(Object.keys(deployed)).toContain("SLEEP_AFTER_MS");
-  expect(optionsFrom({})).toEqual(optionsFrom(deployed));
+it.each(testKnobs)("%s changes a local node, and no deployed one", (name) => {
+  const turned = { ELECTION_TIMEOUT_MS: "8000000", [name]: "1000000" };
+  const usual = optionsFrom({ ELECTION_TIMEOUT_MS: "8000000" });
+  expect(optionsFrom({ ...turned, LOCAL: "on" })).not.toEqual(usual);
+  expect(optionsFrom(turned)).toEqual(usual);
 });
 
 describe("the timing of a node", () => {
   it("comes from the configuration", () => {
     const timing = { electionTimeoutMs: 3_000, heartbeatMs: 500, sleepAfterMs: 10_000 };
     expect(optionsFrom(vars)).toMatchObject({ ...timing, checkQuorum: true });
+  });
+
+  it("has four heartbeats in an election timeout", () => {
+    expect(optionsFrom({})).toMatchObject({ electionTimeoutMs: 2_000, heartbeatMs: 500 });
+    expect(optionsFrom({ ELECTION_TIMEOUT_MS: "6000" })).toMatchObject({ heartbeatMs: 1_500 });
   });
 
   it("0 keeps a cluster awake for ever", () => {
@@ -83,21 +81,28 @@ describe("following the writers", () => {
   });
 });
 
-describe("when a group splits by itself", () => {
-  it("comes from the configuration", () => {
-    const { split } = optionsFrom({ GROUPS_MAX: "4", SPLIT_WRITES_PER_SECOND: "50", SPLIT_AFTER_MS: "2000" });
-    expect(split).toEqual({ groupsMax: 4, writesPerSecond: 50, afterMs: 2_000 });
+describe("the plan", () => {
+  it("paid: a node fills its object, and groups split by themselves", () => {
+    expect(optionsFrom({ PLAN: "paid", GROUPS: "16" })).toMatchObject({
+      storageBytesMax: 10e9,
+      split: { groupsMax: 16, writesPerSecond: 300, afterMs: 180_000 },
+    });
   });
 
-  it.each(["", "0", "3", "32", "04"])(
-    "is refused for a number of groups that halving can't give: %j",
-    (value) => {
-      expect(() => optionsFrom({ GROUPS_MAX: value })).toThrow("GROUPS_MAX must be one of 1, 2, 4, 8, 16");
-    },
-  );
+  it.each([
+    [{}, 1e9],
+    [{ REGIONS: "wnam,enam,weur,eeur,apac" }, 1e9],
+    [{ REGIONS: "wnam,enam,weur,eeur,apac", GROUPS: "4" }, 250e6],
+    [{ GROUPS: "2" }, 833_333_333],
+  ])("free: the nodes of %j fit the account, and no group splits by itself", (given, storageBytesMax) => {
+    expect(optionsFrom(given)).toMatchObject({ storageBytesMax, split: { groupsMax: 1 } });
+  });
 
-  it.each(["", "0", "-5", "1.5", "many"])("is refused for a mark that is not a count: %j", (value) => {
-    for (const name of ["SPLIT_WRITES_PER_SECOND", "SPLIT_AFTER_MS"])
-      expect(() => optionsFrom({ [name]: value })).toThrow(name);
+  it("limits a local node too, however large the disk is", () => {
+    expect(optionsFrom({ LOCAL: "on", STORAGE_MAX_BYTES: "50000000000" }).storageBytesMax).toBe(1e9);
+  });
+
+  it.each(["", "Paid", "pro"])("is refused if it is neither: %j", (PLAN) => {
+    expect(() => optionsFrom({ PLAN })).toThrow('PLAN must be "free" or "paid"');
   });
 });

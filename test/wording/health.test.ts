@@ -191,7 +191,7 @@ describe("the health of a group that splits, or needs to", () => {
     ],
     [
       "warning",
-      /storage is used, and `GROUPS_MAX`/,
+      /storage is used, and it is too small to split/,
       status(three, { overload: { mark: "storage", reason: "groups-max" } }),
     ],
     ["warning", /node 3 \(region-3\) has not started/, status([member(1), member(2), member(3, unborn)])],

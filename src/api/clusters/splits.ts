@@ -120,11 +120,11 @@ export const growthOutput = z.object({
     .object({
       mark: z
         .enum(["load", "storage"])
-        .describe("`load`: more writes than `SPLIT_WRITES_PER_SECOND`. `storage`: half of it is used."),
+        .describe("`load`: more than 300 writes a second. `storage`: half of it is used."),
       reason: z
         .enum(["uneven", "groups-max"])
         .describe(
-          "`uneven`: a split would not help, as with one busy log. `groups-max`: `GROUPS_MAX` allows no further split.",
+          "`uneven`: a split would not help, as with one busy log. `groups-max`: the group is as small as a group can be.",
         ),
     })
     .optional()

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../http/auth/asks-for-token.ts";
-import { variableNames } from "../../local/manifest.ts";
+import { isLocalVariable, variableNames } from "../../local/manifest.ts";
 import { argument, command, groupCount, name, option, whole } from "../command.ts";
 import { localData, targetOf } from "../connect.ts";
 import { misuse } from "../failure.ts";
@@ -61,8 +61,7 @@ function isTarget(url: string): boolean {
 /** Reads one variable. Commander passes the `others` of earlier options. */
 function variable(text: string, others: Vars = {}): Vars {
   const [, name = "", given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
-  if (!variableNames.includes(name))
-    throw new InvalidArgumentError(`NAME is one of ${variableNames.join(", ")}.`);
+  if (!isLocalVariable(name)) throw new InvalidArgumentError(`NAME is one of ${variableNames.join(", ")}.`);
   if (given !== undefined && /^(ADMIN_TOKEN|JWT_SECRET)/.test(name))
     throw new InvalidArgumentError(
       `Other users of this machine can see it. Set ${name} in the environment, and give only --var ${name}.`,

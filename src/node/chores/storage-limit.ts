@@ -200,7 +200,7 @@ const ballastBytesMax = 16_777_216;
 const retryMs = 60_000;
 
 /**
- * Keeps a node working if the platform has no more room before `STORAGE_MAX_BYTES` is reached. The node then drops its ballast,
+ * Keeps a node working if the platform has no more room before the node reaches its own limit. The node then drops its ballast,
  * and counts as full until it can write the ballast again.
  */
 class LastResort {

@@ -52,12 +52,11 @@ const JURISDICTION = "jurisdiction";
 /** The key of the only value in the witness of a group: see decision 3. */
 const WITNESSED = "witnessed";
 
-export interface NodeEnv extends Partial<NodeVars> {
+export interface NodeEnv extends NodeVars {
   readonly NODES: DurableObjectNamespace;
   readonly DELIVERERS: DurableObjectNamespace;
   /** The bucket of the archive, if there is one. */
   readonly ARCHIVE?: R2Bucket;
-  readonly LOCAL?: string;
   readonly TRACE?: string;
 }
 

@@ -11,9 +11,9 @@ interface Env {
   readonly ADMIN: string;
 }
 
-export class WakefulNode extends TimberlineNode {
+export class EuropeanNode extends TimberlineNode {
   constructor(ctx: DurableObjectState, env: Env) {
-    super(ctx, { ...env, SLEEP_AFTER_MS: "0" });
+    super(ctx, { ...env, LEADER_REGIONS: "weur" });
   }
 }
 
