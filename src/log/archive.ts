@@ -14,13 +14,12 @@ import { type BatchMark, firstNeeded, type Life, type LogView, presentLife } fro
 export function nextVolume(subject: Subject, byDefault: ArchiveRule, volumeBytes: number): Span | null {
   const { life, tail, view, now } = subject;
   const { id: log, state } = life;
-  // A log with a gap is being restored. Its forks may still need records before the gap, and a volume can't span a gap.
-  if ((state.restored?.denseFrom ?? 0) > state.earliest) return null;
   // Most logs are small.
   if (tail.bytes - state.trimmedBytes < volumeBytes) return null;
   const { afterBytes, afterAgeMs } = isRule(state.archive) ? state.archive : byDefault;
   const first = view.batchAt(log, nextToArchive(life, view));
-  if (first === null) return null;
+  // During a restore a fork may still read records before a gap, and a volume can't span a gap.
+  if (first === null || first.start < (state.restored?.denseFrom ?? 0)) return null;
   const isOld = ({ bytes, timestamp }: BatchMark): boolean =>
     (afterBytes !== null && bytes <= tail.bytes - afterBytes) ||
     (afterAgeMs !== null && timestamp < now - afterAgeMs);

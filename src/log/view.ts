@@ -85,6 +85,10 @@ export function presentLife(log: LogId, view: LogView): Life | null {
   return life !== null && !life.deleted && view.life(life.name)?.id === log ? life : null;
 }
 
+/** The first record that a log's own readers get. During a restore, the log begins after its last gap. */
+export const firstReadable = ({ earliest, restored }: LogState): Seq =>
+  toSeq(Math.max(earliest, restored?.denseFrom ?? 0));
+
 /**
  * The first record that can still be read from this log, also through forks. Infinite if none can. `known` caches the
  * results for one view. Share it between calls: otherwise the same forks are examined again for each source in a chain.
@@ -96,7 +100,8 @@ export function firstNeeded(log: LogId, view: LogView, known = new Map<LogId, nu
 }
 
 function findNeeded(log: LogId, view: LogView, known: Map<LogId, number>): number {
-  const own = presentLife(log, view)?.state.earliest ?? Number.POSITIVE_INFINITY;
+  const life = presentLife(log, view);
+  const own = life === null ? Number.POSITIVE_INFINITY : firstReadable(life.state);
   if (own === 0) return own;
   const forks = view.forksOf(log).map((fork) => {
     const first = firstNeeded(fork, view, known);

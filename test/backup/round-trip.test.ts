@@ -6,8 +6,9 @@ import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
 import { decodeRecords, encodeRecords } from "../../src/log/records.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { type Command, type CreateCommand, toSeq } from "../../src/log/types.ts";
-import { toIndex } from "../../src/raft/types.ts";
+import { type Entry, toIndex } from "../../src/raft/types.ts";
 import type { Storage } from "../../src/storage/contract.ts";
+import { toLogEntry } from "../../src/storage/row.ts";
 import { appendTo, begun, everything, forkOf, lastIndex, run } from "../storage/fixture.ts";
 import { memoryStorage } from "../storage/node-database.ts";
 import { backUp, compact, stepsFrom, take } from "./rounds.ts";
@@ -325,3 +326,34 @@ it("a trim frees no bytes of a volume that has records left, even if one of its 
   act(archive, [{ kind: "trim", name: "a", before: 2 }], 1_000);
   expect(archive.storage.view(everything).life("a")?.state).toMatchObject({ earliest: 2, trimmedBytes: 0 });
 });
+
+it.each([
+  ["at its start", []],
+  [
+    "at its start, and a fork that reads nothing before the gap",
+    [forkOf("a", "b", 1), { kind: "delete", name: "b" }],
+  ],
+  ["after records that the backup has caught before their trim", null],
+] as const)("a trimmed log is archived while it is restored, with a gap %s", async (_, forks) => {
+  const appends = (length: number): Action[] => Array.from({ length }, (_, fill) => appendTo("a", { fill }));
+  const original = new SmallArchive(begun(memoryStorage()));
+  act(original, [createCommand("a"), ...appends(8), ...(forks ?? [])], 1_000);
+  const later: Action[][] = [[...appends(40), { kind: "trim", name: "a", before: 10 }, "compact"]];
+  const trim = (): void => act(original, later.pop() ?? [], 2_000);
+  if (forks !== null) trim();
+  const steps = await stepsFrom(await backUp(original, trim));
+  const restored = new SmallArchive(begun(memoryStorage()));
+  let rowsMax = 0;
+  const between = (): void => {
+    act(restored, [{ archive: "a" }, "compact"], 9_000);
+    rowsMax = Math.max(
+      rowsMax,
+      restored.storage.rows(toIndex(1), everything, 1e9, 1e9).filter(isBatch).length,
+    );
+  };
+  take(restored.storage, steps, { between });
+  expect(rowsMax).toBeLessThan(10);
+  expectSame(original, restored);
+});
+
+const isBatch = (row: Entry): boolean => toLogEntry(row)?.kind === "append";

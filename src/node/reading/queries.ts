@@ -4,7 +4,7 @@ import { allSlots, hasSlot, holds, isWhole, movedTo, type Slots, slotOf } from "
 import { isIncomplete } from "../../log/state.ts";
 import type { Span } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
-import { firstNeeded, isHeld, type Life, type LogView } from "../../log/view.ts";
+import { firstNeeded, firstReadable, isHeld, type Life, type LogView } from "../../log/view.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
 import type { DocumentRange, LogHead, NameRange, Room, Storage } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
@@ -121,9 +121,8 @@ function namesIn(slots: Slots, range: NameRange, storage: Storage): readonly str
 
 /** A life as its readers see it: during a restore, it begins after its last gap. */
 function asSeen(life: Life): Life {
-  const denseFrom = life.state.restored?.denseFrom ?? null;
-  if (denseFrom === null || denseFrom <= life.state.earliest) return life;
-  return { ...life, state: { ...life.state, earliest: denseFrom } };
+  const earliest = firstReadable(life.state);
+  return earliest === life.state.earliest ? life : { ...life, state: { ...life.state, earliest } };
 }
 
 function documentsIn(range: DocumentRange, storage: Storage): Documents {
