@@ -39,7 +39,7 @@ const loners = [
 /** The shorter tests with a local cluster. They share processes too, because to load Miniflare takes as long as to start a cluster. */
 const cluster = [
   "test/{cluster,faces,library,monitoring,strict}/*.test.ts",
-  "test/client/{log,logs-and-clusters,subscriptions,*-cluster}.test.ts",
+  "test/client/{log,logs-and-cluster,subscriptions,*-cluster}.test.ts",
   "test/cli/{platform-limits,tenants}.test.ts",
 ];
 

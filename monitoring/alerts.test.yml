@@ -134,7 +134,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, cluster: main, reason: busy }
             exp_annotations:
-              summary: The cluster main refuses requests (busy), so send less, send larger batches, or move logs to another cluster.
+              summary: The cluster main refuses requests (busy), so send less, send larger batches, or move logs to another Worker.
               runbook: docs/guides/incidents.md#appends-are-slow-or-refused
       - eval_time: 1m
         alertname: TimberlineStorageAlmostFull

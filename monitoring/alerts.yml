@@ -65,7 +65,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} refuses requests ({{ $labels.reason }}), so send less, send larger batches, or move logs to another cluster.
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} refuses requests ({{ $labels.reason }}), so send less, send larger batches, or move logs to another Worker.
           runbook: docs/guides/incidents.md#appends-are-slow-or-refused
 
       # A cluster with one group has no `timberline_groups`, so it counts as 1 if its nodes were there.

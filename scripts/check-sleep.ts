@@ -85,7 +85,7 @@ function workOf({ members }: Status): readonly string[] {
 }
 
 function statusOf(url: string): Promise<Status> {
-  return untilServed(new URL("/v1/clusters/main", url));
+  return untilServed(new URL("/v1/cluster", url));
 }
 
 /** Appends a record and returns its term; the producer's headers make a retry safe. */

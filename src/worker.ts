@@ -10,7 +10,7 @@ export default {
   fetch: (request: Request, env: Env, ctx?: ExecutionContext) => wholeApp.fetch(request, env, ctx),
   /** For a cron trigger. */
   async scheduled({ scheduledTime }: ScheduledController, env: Env): Promise<void> {
-    const { backUpAll } = await import("./scheduled/backups.ts");
-    await backUpAll(env, scheduledTime);
+    const { backUpOnSchedule } = await import("./scheduled/backups.ts");
+    await backUpOnSchedule(env, scheduledTime);
   },
 } satisfies ExportedHandler<Env>;

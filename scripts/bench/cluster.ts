@@ -13,7 +13,7 @@ const POLL_MS = 100;
 
 /** Resolves when all members sleep. Asking for the status wakes no node. */
 export async function untilAsleep(url: string): Promise<void> {
-  const status = () => untilServed<{ readonly asleep: boolean }>(new URL("/v1/clusters/main", url));
+  const status = () => untilServed<{ readonly asleep: boolean }>(new URL("/v1/cluster", url));
   while (!(await status()).asleep) await setTimeout(POLL_MS);
 }
 

@@ -35,22 +35,20 @@ interface Received {
 }
 
 /**
- * Downloads a backup to its end, one group after the other, even if connections are lost. `connection` leads to `main`. Throws
+ * Downloads a backup to its end, one group after the other, even if connections are lost. Throws
  * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be reached.
  */
 export async function download(
   connection: Connection,
-  cluster: string,
   destination: Destination,
   watch: DownloadWatch = {},
 ): Promise<readonly WholeGroup[]> {
-  while (!destination.position.isWhole) await downloadGroup(connection, cluster, destination, watch);
+  while (!destination.position.isWhole) await downloadGroup(connection, destination, watch);
   return destination.position.groups;
 }
 
 async function downloadGroup(
   connection: Connection,
-  cluster: string,
   destination: Destination,
   watch: DownloadWatch,
 ): Promise<void> {
@@ -62,7 +60,7 @@ async function downloadGroup(
     const onLost = (error: unknown): void => {
       lost = error;
     };
-    const parts = received(connection, cluster, position, attempt > 1, onLost);
+    const parts = received(connection, position, attempt > 1, onLost);
     for await (const { payload, part, total } of parts) {
       await destination.append(payload);
       position.pass(part);
@@ -83,13 +81,12 @@ async function downloadGroup(
  */
 async function* received(
   connection: Connection,
-  cluster: string,
   position: Position,
   isKnown: boolean,
   onLost: (error: unknown) => void,
 ): AsyncGenerator<Received, void, undefined> {
   try {
-    for await (const next of answered(connection, cluster, position)) {
+    for await (const next of answered(connection, position)) {
       const { part } = next;
       if (part.kind === "head" && position.head !== null && continues(part, position.head)) continue;
       if (!position.isNext(part) || (part.kind === "head" && !position.continuesEarlier(part)))
@@ -120,12 +117,11 @@ const isTemporary = (error: unknown): boolean =>
 /** The parts of one answer. */
 async function* answered(
   connection: Connection,
-  cluster: string,
   { after, slot }: Position,
 ): AsyncGenerator<Received, void, undefined> {
   const lost = new AbortController();
   const listen = () => setTimeout(() => lost.abort(), silenceMs);
-  const path = `clusters/${encodeURIComponent(cluster)}/backup`;
+  const path = "cluster/backup";
   const call = { path, query: { after, group: slot === 0 ? undefined : groupIdAt(slot) } };
   const request = connection.requestOf(call, await connection.token());
   let timer = listen();

@@ -132,7 +132,6 @@ export function groupCount(text: string): (typeof groupCounts)[number] {
 /** Options of every command. */
 export interface GlobalOptions {
   readonly url?: string;
-  readonly cluster?: string;
   readonly context?: string;
   readonly json?: true;
 }
@@ -145,7 +144,6 @@ export function addGlobalOptions(program: Command): void {
   program
     .option("--url <URL>", "the address of the cluster (or TIMBERLINE_URL)", address)
     .addOption(new Option("--context <NAME>", "a cluster that `context add` has saved").conflicts("url"))
-    .option("--cluster <NAME>", "one of the clusters at that address (default: main)", name)
     .option("--json", "answer in JSON, for programs")
     .hook("preAction", () => void Object.assign(globalOptions, program.opts()));
 }

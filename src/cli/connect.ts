@@ -18,20 +18,13 @@ export interface Client {
   readonly timberline: Timberline;
   /** A plain connection, for records whose text must stay as it is. */
   readonly connection: Connection;
-  /** A connection to `main`, for the paths below `clusters/NAME`. */
-  readonly main: Connection;
 }
 
 /** The cluster that the options, the environment or the context name. No request is sent. */
 export function connect(given: GlobalOptions = globalOptions): Client {
   const target = targetOf(given);
   const options = { ...target, onAttempt: tellTrouble(target) };
-  return {
-    target,
-    timberline: new Timberline(options),
-    connection: new Connection(options),
-    main: new Connection({ ...options, cluster: "main" }),
-  };
+  return { target, timberline: new Timberline(options), connection: new Connection(options) };
 }
 
 /** The status of a cluster; null if there is none. It asks once, and prints nothing. */
@@ -89,12 +82,11 @@ export const localData = ".timberline";
 /** The cluster that a command speaks to. */
 export interface Target {
   readonly url: string;
-  readonly cluster: string;
   readonly token: string | undefined;
 }
 
 /** The target of a command. For the address and the token, options come first, then the environment, then the current context. */
-export function targetOf({ url, cluster, context }: GlobalOptions): Target {
+export function targetOf({ url, context }: GlobalOptions): Target {
   const given = context === undefined ? url || process.env.TIMBERLINE_URL || undefined : undefined;
   const chosen = given === undefined ? chosenContext(context) : undefined;
   const fromEnvironment = process.env.TIMBERLINE_TOKEN || undefined;
@@ -103,7 +95,6 @@ export function targetOf({ url, cluster, context }: GlobalOptions): Target {
     get url() {
       return given ?? chosen?.url ?? localUrl();
     },
-    cluster: cluster ?? chosen?.cluster ?? "main",
     // A context's token is sent only to that context's address.
     token: context === undefined ? (fromEnvironment ?? chosen?.token) : (chosen?.token ?? fromEnvironment),
   };
@@ -143,7 +134,6 @@ function chosenContext(name: string | undefined): Context | undefined {
 /** A cluster that a user comes back to. */
 interface Context {
   readonly url: string;
-  readonly cluster?: string | undefined;
   readonly token?: string | undefined;
 }
 

@@ -5,8 +5,8 @@ import { addExample, addGlobalOptions, group } from "./command.ts";
 import { append } from "./commands/append.ts";
 import { backup, exportLog, importLog, restore } from "./commands/backups.ts";
 import { bench, rehearse } from "./commands/bench.ts";
-import { clusters, context } from "./commands/clusters.ts";
 import { consumers } from "./commands/consumers.ts";
+import { context } from "./commands/context.ts";
 import { dev, init } from "./commands/dev.ts";
 import { groups } from "./commands/groups.ts";
 import { logs } from "./commands/logs.ts";
@@ -35,7 +35,6 @@ const timberline = group("A replicated log on Cloudflare Durable Objects.", {
   doctor,
   bench,
   rehearse,
-  clusters,
   groups,
   members,
   transfer,

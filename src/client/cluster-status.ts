@@ -1,6 +1,6 @@
 /** The status of a cluster, as its nodes report it. */
 export interface ClusterStatus {
-  /** The cluster's name. */
+  /** The cluster's name: the variable `CLUSTER` of its Worker. */
   readonly name: string;
   /** Only if it has one: its Durable Objects run and store their data only there. */
   readonly jurisdiction?: "eu" | "us" | undefined;
@@ -157,18 +157,6 @@ export interface ClusterMember {
   readonly roundTripMs?: number | undefined;
   /** The share of the recent appends that entered near it. */
   readonly appendShare?: number | undefined;
-}
-
-/** A cluster, as its bootstrap made it. */
-export interface ClusterDescription {
-  /** The cluster's name. */
-  readonly name: string;
-  /** The regions of its first nodes. Its status shows the present members. */
-  readonly regions: readonly string[];
-  /** Only if it began with several: the number of its first Raft groups. Its status shows the present groups. */
-  readonly groups?: number | undefined;
-  /** Only if it is deleted: when its nodes erase all that they hold, ms since the epoch. */
-  readonly erasedAt?: number | undefined;
 }
 
 /** The members of a cluster, as its Raft log names them. */

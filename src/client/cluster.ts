@@ -1,4 +1,4 @@
-import type { ClusterConfiguration, ClusterDescription, ClusterStatus, Region } from "./cluster-status.ts";
+import type { ClusterConfiguration, ClusterStatus, Region } from "./cluster-status.ts";
 import type { Connection } from "./connection.ts";
 import type { Signalled } from "./options.ts";
 
@@ -51,48 +51,13 @@ export interface InGroup extends Signalled {
 }
 
 /**
- * The nodes of one cluster. Every method throws `TimberlineError`. A change that may have happened throws `OutcomeUnknownError`.
+ * The nodes and tenants of the cluster. Every method throws `TimberlineError`. A change that may have happened throws `OutcomeUnknownError`.
  */
 export class Cluster {
-  readonly name: string;
   readonly #connection: Connection;
-  readonly #path: string;
 
-  /** `connection` leads to `main`, because the paths of all clusters are below it. */
-  constructor(name: string, connection: Connection) {
-    this.name = name;
+  constructor(connection: Connection) {
     this.#connection = connection;
-    this.#path = `clusters/${encodeURIComponent(name)}`;
-  }
-
-  /**
-   * Creates the cluster, unless it exists.
-   * @param options `regions`: where its 1, 3, 5 or 7 nodes live; by default the first regions of `main`. Three nodes survive the
-   * loss of one, and five the loss of two. `groups`: how many Raft groups share its logs, by default 1. They can split later.
-   * @example await client.cluster("eu").create({ regions: ["weur", "eeur", "enam"] });
-   */
-  create(
-    options: Signalled & { readonly regions?: readonly Region[]; readonly groups?: 1 | 2 | 4 | 8 | 16 } = {},
-  ): Promise<ClusterDescription> {
-    const { regions, groups, signal } = options;
-    return this.#connection.ask("PUT", this.#path, { json: { regions, groups }, signal, isRepeatable: true });
-  }
-
-  /**
-   * Deletes the cluster with all its logs. `undelete` can bring it back until `erasedAt`. Its name is not used again.
-   * @param options `confirm`: the name of the cluster, again
-   * @example await client.cluster("eu").delete({ confirm: "eu" });
-   */
-  delete({ confirm, signal }: Signalled & { readonly confirm: string }): Promise<ClusterDescription> {
-    return this.#connection.ask("DELETE", this.#path, { query: { confirm }, signal, isRepeatable: true });
-  }
-
-  /**
-   * Brings a deleted cluster back, with all its data.
-   * @example await client.cluster("eu").undelete();
-   */
-  undelete({ signal }: Signalled = {}): Promise<ClusterDescription> {
-    return this.#connection.ask("POST", `${this.#path}/undelete`, { json: {}, signal, isRepeatable: true });
   }
 
   /**
@@ -106,7 +71,7 @@ export class Cluster {
     group,
     signal,
   }: InGroup & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
-    return this.#connection.ask("GET", this.#path, { query: { timeout_ms: timeoutMs, group }, signal });
+    return this.#connection.ask("GET", "cluster", { query: { timeout_ms: timeoutMs, group }, signal });
   }
 
   /**
@@ -114,7 +79,7 @@ export class Cluster {
    * @example console.log(await cluster.metrics());
    */
   metrics({ signal }: Signalled = {}): Promise<string> {
-    return this.#connection.request({ path: `${this.#path}/metrics`, signal }, ({ text }) => text);
+    return this.#connection.request({ path: "/metrics", signal }, ({ text }) => text);
   }
 
   /**
@@ -122,7 +87,7 @@ export class Cluster {
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
   tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
-    return this.#connection.list("tenants", `${this.#path}/tenants`, { query: { limit: undefined }, signal });
+    return this.#connection.list("tenants", "cluster/tenants", { query: { limit: undefined }, signal });
   }
 
   /**
@@ -130,7 +95,7 @@ export class Cluster {
    * @example const { bytes, limits } = await cluster.tenant("acme/");
    */
   tenant(prefix: string, { signal }: Signalled = {}): Promise<Tenant> {
-    return this.#connection.ask("GET", `${this.#path}/tenants/${encodeURIComponent(prefix)}`, { signal });
+    return this.#connection.ask("GET", `cluster/tenants/${encodeURIComponent(prefix)}`, { signal });
   }
 
   /**
@@ -138,7 +103,7 @@ export class Cluster {
    * @example await cluster.limit("acme/", { bytes: 1e9, appendsPerSecond: 100 });
    */
   limit(prefix: string, limits: Partial<Limits>, { signal }: Signalled = {}): Promise<Limits> {
-    const path = `${this.#path}/tenants/${encodeURIComponent(prefix)}/limits`;
+    const path = `cluster/tenants/${encodeURIComponent(prefix)}/limits`;
     return this.#connection.ask("PUT", path, { json: limitsJson(limits), signal, isRepeatable: true });
   }
 
@@ -149,7 +114,7 @@ export class Cluster {
   changeMembers(change: MembersChange, { group, signal }: InGroup = {}): Promise<MembersChanged> {
     const json = { add: change.add, remove: change.remove, expected_index: change.expectedIndex };
     const isRepeatable = change.expectedIndex !== undefined;
-    return this.#connection.ask("POST", `${this.#path}/members`, {
+    return this.#connection.ask("POST", "cluster/members", {
       query: { group },
       json,
       signal,
@@ -162,8 +127,7 @@ export class Cluster {
    * @example await cluster.transfer(2);
    */
   transfer(node: number, { group, signal }: InGroup = {}): Promise<Leadership> {
-    const path = `${this.#path}/leader`;
-    return this.#connection.ask("POST", path, {
+    return this.#connection.ask("POST", "cluster/leader", {
       query: { group },
       json: { node },
       signal,
@@ -189,7 +153,7 @@ export class Cluster {
   ): Promise<Recovered> {
     const { lost, acceptDataLoss, acceptUnknownSplits, group, signal } = options;
     const json = { lost, accept_data_loss: acceptDataLoss, accept_unknown_splits: acceptUnknownSplits };
-    const path = `${this.#path}/members/${survivor}/recover`;
+    const path = `cluster/members/${survivor}/recover`;
     return this.#connection.ask("POST", path, { query: { group }, json, signal });
   }
 
@@ -220,7 +184,7 @@ export class Cluster {
   }
 
   #splits(group: string): string {
-    return `${this.#path}/groups/${encodeURIComponent(group)}/splits`;
+    return `cluster/groups/${encodeURIComponent(group)}/splits`;
   }
 }
 

@@ -37,7 +37,7 @@ export interface History {
 export interface Call {
   /** The default is `GET`. */
   readonly method?: string;
-  /** The path below the cluster, such as `logs/orders`. */
+  /** The path below `/v1/`, such as `logs/orders`. With a leading slash it is below the address itself. */
   readonly path: string;
   readonly query?: Query;
   readonly headers?: Readonly<Record<string, string>>;
@@ -57,7 +57,7 @@ interface Question extends Omit<Call, "method" | "path" | "body"> {
   readonly json?: object | undefined;
 }
 
-/** Sends requests to one cluster, and repeats them as long as that is safe and may help. */
+/** Sends requests to the cluster, and repeats them as long as that is safe and may help. */
 export class Connection {
   readonly options: TimberlineOptions;
   readonly #root: string;
@@ -68,8 +68,6 @@ export class Connection {
 
   constructor(options: TimberlineOptions) {
     this.options = options;
-    const { cluster = "main" } = options;
-    const below = cluster === "main" ? "v1/" : `v1/clusters/${encodeURIComponent(cluster)}/`;
     if (!/^https?:/.test(String(options.url)))
       throw new TypeError(`"${options.url}" does not begin with http:// or https://.`);
     const { username, password, search, hash } = new URL(options.url);
@@ -78,7 +76,7 @@ export class Connection {
     if (search + hash !== "")
       throw new TypeError(`Leave ${search}${hash} out of the address: the API is below it.`);
     this.#isKnown = options.retryForMs !== undefined;
-    this.#root = `${String(options.url).replace(/\/+$/, "")}/${below}`;
+    this.#root = String(options.url).replace(/\/+$/, "");
   }
 
   /** A read with this `min_index` sees all that this client appended or read before. */
@@ -95,7 +93,7 @@ export class Connection {
     const search = new URLSearchParams(
       Object.fromEntries(given.map(([name, value]) => [name, String(value)])),
     ).toString();
-    return this.#root + path + (search && `?${search}`);
+    return this.#root + (path.startsWith("/") ? path : `/v1/${path}`) + (search && `?${search}`);
   }
 
   /** The JSON of the answer; undefined: the body is empty. Throws as `request` does. */

@@ -102,7 +102,6 @@ interface Facts {
   "members-change-under-way": Configured;
   "stale-configuration": Configured;
   "recovery-members-differ": Configured;
-  "cluster-exists": { readonly regions: readonly string[] };
   "cluster-size": { readonly membersMax: number };
   /** `currentHolder` is the worker that has the wake. */
   "already-claimed": { readonly currentHolder: string | null; readonly generation: number };

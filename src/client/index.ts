@@ -18,7 +18,6 @@ export type {
 export type {
   AccountLimit,
   ClusterConfiguration,
-  ClusterDescription,
   ClusterMember,
   ClusterStatus,
   GroupOverload,

@@ -27,8 +27,6 @@ export interface TimberlineOptions {
   readonly url: string | URL;
   /** The token for all requests. A local cluster needs none. @default no token */
   readonly token?: TokenSource | undefined;
-  /** The name of the cluster. @default "main" */
-  readonly cluster?: string | undefined;
   /**
    * How long the client retries a request, if retries are safe, ms. Keep it above 10,000, so that a request outlasts an election.
    * With less, more writes end in an `OutcomeUnknownError`.

@@ -1,7 +1,6 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
-import type { ClusterDescription } from "./cluster-status.ts";
 import { fromBase64Url } from "./codec.ts";
 import { Connection, type Query } from "./connection.ts";
 import { Log } from "./log.ts";
@@ -112,29 +111,11 @@ export class Timberline {
   }
 
   /**
-   * A cluster, by its name; by default this client's cluster. No request is sent.
+   * The cluster's status, members, splits and tenants. No request is sent.
    * @example const { leader } = await client.cluster().status();
    */
-  cluster(name: string = this.#connection.options.cluster ?? "main"): Cluster {
-    return new Cluster(name, this.#main());
-  }
-
-  /**
-   * The clusters of the deployment. It needs a token with the action `admin`.
-   * @param options `deleted: true`: only the deleted clusters that `undelete` can still bring back
-   * @example for (const { name } of await client.clusters()) console.log(name);
-   */
-  async clusters(
-    options: Signalled & { readonly deleted?: boolean } = {},
-  ): Promise<readonly ClusterDescription[]> {
-    type List = { readonly clusters: readonly ClusterDescription[] };
-    const { deleted, signal } = options;
-    return (await this.#main().ask<List>("GET", "clusters", { query: { deleted }, signal })).clusters;
-  }
-
-  /** A connection to `main`, because the paths of all clusters are below it. */
-  #main(): Connection {
-    return new Connection({ ...this.#connection.options, cluster: "main" });
+  cluster(): Cluster {
+    return new Cluster(this.#connection);
   }
 
   #poolOf(name: string): ProducerPool {

@@ -137,10 +137,15 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
   }
 }
 
-/** Tries once to bootstrap the cluster, and returns whether it exists. That may fail because a node is lost; the others may still serve. */
+/**
+ * Lists a log, which bootstraps the groups that do not exist yet. Returns whether that worked. It fails while a group has no leader.
+ */
 async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
-  const init = { method: "PUT", headers: bearer(token) };
-  const { status, text } = await attempt(new URL("/v1/clusters/main", url), init, signal);
+  const { status, text } = await attempt(
+    new URL("/v1/logs?limit=1", url),
+    { headers: bearer(token) },
+    signal,
+  );
   if (status === 401 || text.includes("/problems/misconfigured")) throw new Error(`${status} ${text}`);
-  return status === 200 || status === 201;
+  return status === 200;
 }

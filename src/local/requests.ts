@@ -69,7 +69,7 @@ export interface Leadership {
 export async function currentLeader(url: string, headers: Headers = {}, query = ""): Promise<Leadership> {
   const deadline = performance.now() + LEADER_PATIENCE_MS;
   while (performance.now() < deadline) {
-    const status = new URL(`/v1/clusters/main${query}`, url);
+    const status = new URL(`/v1/cluster${query}`, url);
     const { leader, term } = await untilServed<{ leader: number | null; term: number }>(status, { headers });
     if (leader !== null) return { leader, term };
     await setTimeout(POLL_MS);
@@ -91,7 +91,7 @@ export async function crashLeader(url: string, headers: Headers = {}): Promise<L
 
 /** Hands leadership to a node. Resolves once it leads. */
 export async function moveLeadership(url: string, node: number, headers: Headers = {}): Promise<void> {
-  await untilServed(new URL("/v1/clusters/main/leader", url), {
+  await untilServed(new URL("/v1/cluster/leader", url), {
     method: "POST",
     headers: { ...headers, "Content-Type": "application/json" },
     body: JSON.stringify({ node }),

@@ -104,7 +104,7 @@ async function choosePort(wanted: number | null): Promise<number> {
 
 async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
   const { leader, term } = await currentLeader(url, bearer(token));
-  const status = new URL("/v1/clusters/main", url);
+  const status = new URL("/v1/cluster", url);
   const { groups } = await untilServed<{ groups?: readonly unknown[] }>(status, { headers: bearer(token) });
   const led =
     groups === undefined

@@ -2,12 +2,12 @@ import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
 import { ClusterWatch, Verdict } from "./cluster-now.tsx";
-import { useAddress, useAnswer, useAttention } from "./hooks.ts";
+import { useAddress, useAttention } from "./hooks.ts";
 import { Incidents } from "./incidents/incidents.tsx";
 import { Logs } from "./logs/logs.tsx";
 import { watchMs } from "./paces.ts";
 import { Rates } from "./rates/rates.tsx";
-import { connect, Session, useSession } from "./session.ts";
+import { connect, Session } from "./session.ts";
 import { Tenants } from "./tenants.tsx";
 import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 
@@ -40,13 +40,12 @@ export function App() {
   const isAttended = useAttention();
   const [token, setToken] = useState(sessionStorage.getItem(tokenKey));
   const [refusal, setRefusal] = useState<string | null>(null);
-  const [cluster, setCluster] = useState(new URLSearchParams(location.search).get("cluster") ?? "main");
   const [silentSince, setSilentSince] = useState<number | null>(null);
   const access = useMemo(() => {
     const onContact = (isAnswering: boolean): void =>
       setSilentSince((since) => (isAnswering ? null : (since ?? Date.now())));
-    return connect(cluster, token, { onRefused: setRefusal, onContact });
-  }, [cluster, token]);
+    return connect(token, { onRefused: setRefusal, onContact });
+  }, [token]);
   useEffect(() => {
     document.title = `${view.title} · Timberline`;
   }, [view]);
@@ -76,7 +75,6 @@ export function App() {
             </a>
           ))}
         </nav>
-        {refusal === null && <ClusterChoice onChoose={setCluster} />}
         {token !== null && (
           <button type="button" class="quiet" onClick={forget}>
             Forget token
@@ -88,7 +86,7 @@ export function App() {
           content
         ) : refusal === null ? (
           // The key restarts the views with each new client, so nothing continues with an old token.
-          <ClusterWatch key={`${cluster} ${token}`} everyMs={showsNodes ? watchMs.nodes : watchMs.others}>
+          <ClusterWatch key={token} everyMs={showsNodes ? watchMs.nodes : watchMs.others}>
             {!isAttended && (
               <p class="notice">
                 This page now updates once a minute, to save requests. Move the pointer or press a key to
@@ -104,25 +102,6 @@ export function App() {
         )}
       </main>
     </Session.Provider>
-  );
-}
-
-/** Chooses the cluster that the page shows, if there are several. */
-function ClusterChoice({ onChoose }: { readonly onChoose: (cluster: string) => void }) {
-  const { client } = useSession();
-  const chosen = client.cluster().name;
-  const { value = [] } = useAnswer((signal) => client.clusters({ signal }), client);
-  if (value.length < 2) return null;
-  const choose = (cluster: string): void => {
-    history.replaceState(null, "", `?${new URLSearchParams({ cluster })}${location.hash}`);
-    onChoose(cluster);
-  };
-  return (
-    <select aria-label="Cluster" value={chosen} onChange={({ currentTarget }) => choose(currentTarget.value)}>
-      {value.map(({ name }) => (
-        <option key={name}>{name}</option>
-      ))}
-    </select>
   );
 }
 

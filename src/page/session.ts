@@ -39,12 +39,11 @@ interface Listener {
   readonly onContact: (isAnswering: boolean) => void;
 }
 
-/** Connects to one cluster of this API, with a token or without. */
-export function connect(cluster: string, token: string | null, { onRefused, onContact }: Listener): Access {
+/** Connects to this API, with a token or without. */
+export function connect(token: string | null, { onRefused, onContact }: Listener): Access {
   let answeredAt = 0;
   const client = new Timberline({
     url,
-    cluster,
     token: token ?? undefined,
     onAttempt({ url, status, error, durationMs }) {
       const now = performance.now();
@@ -55,7 +54,7 @@ export function connect(cluster: string, token: string | null, { onRefused, onCo
       if (isAnswered || (!wasAborted(error) && answeredAt < now - durationMs)) onContact(isAnswered);
       if (status === 401) onRefused(messageOf(error));
       // The first view is the cluster. A token for only some logs may not read it, so such users begin with their logs.
-      if (status === 403 && /\/clusters\/[^/]+$/.test(new URL(url).pathname) && location.hash === "")
+      if (status === 403 && new URL(url).pathname.endsWith("/v1/cluster") && location.hash === "")
         location.replace("#/logs");
     },
   });

@@ -2,34 +2,25 @@ import { download } from "../backup/download.ts";
 import { frame, Pieces } from "../backup/frames.ts";
 import { Position } from "../backup/parts.ts";
 import { Connection } from "../client/connection.ts";
-import { Timberline } from "../client/timberline.ts";
 import type { Env } from "../http/env.ts";
+import { clusterNameFrom } from "../http/scope.ts";
 import { serveOwn } from "../own-client.ts";
 
 /**
- * Backs up each cluster into the bucket `BACKUPS`, and then removes all but its newest `BACKUPS_KEEP` backups. If one cluster
- * fails, the others are still backed up, and the function throws at the end.
+ * Backs up the cluster into the bucket `BACKUPS`, and then removes all but its newest `BACKUPS_KEEP` backups.
  * @param at the time of the schedule, ms since the epoch
  */
-export async function backUpAll(env: Env, at: number): Promise<void> {
+export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
   const { BACKUPS: bucket } = env;
   if (bucket === undefined) throw new Error("There is no bucket for backups: bind one as BACKUPS.");
   const kept = keptOf(env);
-  const options = {
+  const cluster = clusterNameFrom(env);
+  const connection = new Connection({
     url: "https://timberline",
-    fetch: (url: string, init: RequestInit) => serveOwn(new Request(url, init), env),
-  };
-  const failed: string[] = [];
-  for (const { name } of await new Timberline(options).clusters()) {
-    try {
-      await backUp(new Connection(options), name, bucket, at);
-      await removeOld(bucket, name, kept);
-    } catch (error) {
-      console.error(`the cluster ${name} was not backed up:`, error);
-      failed.push(name);
-    }
-  }
-  if (failed.length > 0) throw new Error(`not backed up: ${failed.join(", ")}`);
+    fetch: (url, init) => serveOwn(new Request(url, init), env),
+  });
+  await backUp(connection, cluster, bucket, at);
+  await removeOld(bucket, cluster, kept);
 }
 
 function keptOf({ BACKUPS_KEEP: text = "30" }: Env): number {
@@ -58,7 +49,7 @@ async function backUp(connection: Connection, cluster: string, bucket: R2Bucket,
     },
   };
   try {
-    await download(connection, cluster, destination);
+    await download(connection, destination);
     await send(waiting.length);
     await upload.complete(uploaded);
   } catch (error) {

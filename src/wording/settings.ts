@@ -37,7 +37,6 @@ export function trimmedText(consumers: readonly ConsumerState[], earliest: numbe
 export interface Permissions {
   readonly actions: readonly string[];
   readonly prefix: string;
-  readonly cluster: string;
   /** ms since the epoch; null: never. */
   readonly expiresAt: number | null;
   readonly limits?: Partial<Limits>;
@@ -47,22 +46,21 @@ export interface Permissions {
  * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows if the token is genuine.
  */
 export function signedPermissions(token: string): Permissions | null {
-  const { exp, actions, prefix, cluster = "main", limits } = claimsOf(token);
+  const { exp, actions, prefix, limits } = claimsOf(token);
   if (!Array.isArray(actions) || typeof prefix !== "string") return null;
   return {
     actions,
     prefix,
-    cluster: String(cluster),
     expiresAt: exp === undefined ? null : exp * 1_000,
     ...(limits !== undefined && { limits: camelCased<object>(Object(limits)) }),
   };
 }
 
-export function permissionsText({ actions, prefix, cluster, expiresAt, limits = {} }: Permissions): string {
+export function permissionsText({ actions, prefix, expiresAt, limits = {} }: Permissions): string {
   const logs = prefix === "" ? "all logs" : `logs whose names begin with ${prefix}`;
   const end = expiresAt === null ? "It never expires." : expiryText(expiresAt);
   const limited = limitsText(limits);
-  return `Allows ${actions.join(", ") || "nothing"}, on ${logs} of the cluster ${cluster}. ${limited && `Limits: ${limited}. `}${end}`;
+  return `Allows ${actions.join(", ") || "nothing"}, on ${logs}. ${limited && `Limits: ${limited}. `}${end}`;
 }
 
 function expiryText(at: number): string {

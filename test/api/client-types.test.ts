@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, expectTypeOf, it } from "vitest";
 import type { z } from "zod";
-import type { clusterOutput } from "../../src/api/clusters/clusters.ts";
 import type { configurationOutput } from "../../src/api/clusters/configuration-output.ts";
 import type { leaderOutput } from "../../src/api/clusters/leadership.ts";
 import type { membersOutput } from "../../src/api/clusters/members.ts";
@@ -13,12 +12,7 @@ import type { changedOutput } from "../../src/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../src/api/logs/schemas.ts";
 import type { Appended } from "../../src/client/appending.ts";
 import type { Leadership, MembersChanged, Recovered, SplitPlanned } from "../../src/client/cluster.ts";
-import type {
-  ClusterConfiguration,
-  ClusterDescription,
-  ClusterStatus,
-  Region,
-} from "../../src/client/cluster-status.ts";
+import type { ClusterConfiguration, ClusterStatus, Region } from "../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../src/client/consumer.ts";
 import { camelCased, type Problem, problemIn } from "../../src/client/errors.ts";
 import type { LogChanged } from "../../src/client/log.ts";
@@ -54,7 +48,6 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Appended>().toEqualTypeOf<Told<typeof appendOutput>>();
   expectTypeOf<LogChanged>().toEqualTypeOf<Omit<Told<typeof changedOutput>, "duplicate">>();
   expectTypeOf<ConsumerState>().toEqualTypeOf<Told<typeof consumerOutput>>();
-  expectTypeOf<ClusterDescription>().toEqualTypeOf<Told<typeof clusterOutput>>();
   expectTypeOf<ClusterConfiguration>().toEqualTypeOf<Told<typeof configurationOutput>>();
   expectTypeOf<ClusterStatus>().toEqualTypeOf<Told<typeof statusOutput>>();
   expectTypeOf<MembersChanged>().toEqualTypeOf<Told<typeof membersOutput>>();

@@ -58,7 +58,7 @@ function isOpen(path: string): boolean {
 test("a backup of several answers goes on after the last part, also in another run", async () => {
   const asked: string[] = [];
   const lost = clusterOf([[head(), rows(0, 1)], forbidden()], asked);
-  await expect(download(lost, "main", await open())).rejects.toThrow();
+  await expect(download(lost, await open())).rejects.toThrow();
   const cluster = clusterOf(
     [
       [head(), rows(1, 2)],
@@ -66,7 +66,7 @@ test("a backup of several answers goes on after the last part, also in another r
     ],
     asked,
   );
-  expect(await download(cluster, "main", await open())).toMatchObject([{ end }]);
+  expect(await download(cluster, await open())).toMatchObject([{ end }]);
   expect(asked).toEqual(["0", "1", "1", "2"]);
 });
 
@@ -81,7 +81,7 @@ test.each([
     ],
     [],
   );
-  await expect(download(cluster, "main", await open())).rejects.toThrow("another backup");
+  await expect(download(cluster, await open())).rejects.toThrow("another backup");
 });
 
 test("a backup goes on after its group has lost slots, but not after a cancelled split has given some back", async () => {
@@ -93,7 +93,7 @@ test("a backup goes on after its group has lost slots, but not after a cancelled
   ];
   const halfEnd = { ...end, slots: { from: 0, until: 0x8000 } };
   const split = clusterOf([[head(), rows(0, 1)], [lower, rows(1, 2), halfEnd], upper], []);
-  const groups = await download(split, "main", await open());
+  const groups = await download(split, await open());
   expect(groups).toHaveLength(2);
   rmSync(join(directory, "file"));
   const cancelled = clusterOf(
@@ -103,16 +103,16 @@ test("a backup goes on after its group has lost slots, but not after a cancelled
     ],
     [],
   );
-  await expect(download(cancelled, "main", await open())).rejects.toThrow("another backup");
+  await expect(download(cancelled, await open())).rejects.toThrow("another backup");
   const later = await BackupFile.open(join(directory, "later"), groups);
   onTestFinished(() => later.close());
-  await expect(download(clusterOf([[head(), end]], []), "main", later)).rejects.toThrow("another backup");
+  await expect(download(clusterOf([[head(), end]], []), later)).rejects.toThrow("another backup");
 });
 
 test("a backup does not go on with a cluster that ends before it", async () => {
   const problem = { type: "/problems/invalid-request", status: 400, detail: "after is beyond the end" };
   const cluster = clusterOf([[head(), rows(0, 1)], Response.json(problem, { status: 400 })], []);
-  await expect(download(cluster, "main", await open())).rejects.toThrow("another backup");
+  await expect(download(cluster, await open())).rejects.toThrow("another backup");
 });
 
 test("archived records without the rows after them come again", async () => {
@@ -145,13 +145,13 @@ test("a disk that fails is no lost connection", async () => {
   const cluster = clusterOf([[head(), rows(0, 1)]], asked);
   const file = await open();
   file.append = () => Promise.reject(new Error("no space left on device"));
-  await expect(download(cluster, "main", file)).rejects.toThrow("no space left");
+  await expect(download(cluster, file)).rejects.toThrow("no space left");
   expect(asked).toEqual(["0"]);
 });
 
 test("a refusal is told at once", async () => {
   const cluster = clusterOf([forbidden()], []);
-  await expect(download(cluster, "main", await open())).rejects.toThrow("forbidden: No.");
+  await expect(download(cluster, await open())).rejects.toThrow("forbidden: No.");
 });
 
 test("a backup does not go on with a group of another cluster", async () => {
@@ -162,9 +162,7 @@ test("a backup does not go on with a group of another cluster", async () => {
   );
   for (const second of [[{ ...head(0, 2), cluster: "main~8" }], [head()], missing]) {
     rmSync(join(directory, "file"), { force: true });
-    await expect(download(clusterOf([half, second], []), "main", await open())).rejects.toThrow(
-      "another backup",
-    );
+    await expect(download(clusterOf([half, second], []), await open())).rejects.toThrow("another backup");
   }
 });
 
@@ -178,24 +176,22 @@ test("a first backup goes on if its connection breaks", async () => {
     },
   });
   const cluster = clusterOf([new Response(cut), [head(), rows(1, 2), end]], []);
-  expect(await download(cluster, "main", await open())).toMatchObject([{ end }]);
+  expect(await download(cluster, await open())).toMatchObject([{ end }]);
 });
 
 test("a cluster that can't answer now is asked again, also at the beginning", async () => {
   const cluster = clusterOf([unreadable(), [head(), rows(0, 2), end]], []);
-  expect(await download(cluster, "main", await open())).toMatchObject([{ end }]);
+  expect(await download(cluster, await open())).toMatchObject([{ end }]);
 });
 
 test("a backup that is given up says why it does not go on", async () => {
   vi.spyOn(Math, "random").mockReturnValue(0);
   const cluster = clusterOf(Array.from({ length: 10 }, unreadable), []);
-  await expect(download(cluster, "main", await open())).rejects.toThrow(
-    "unreadable: All copies are damaged.",
-  );
+  await expect(download(cluster, await open())).rejects.toThrow("unreadable: All copies are damaged.");
 });
 
 test("a page of another site is not called a damaged backup", async () => {
   const page = new Response("<h1>Sign in</h1>", { headers: { "Content-Type": "text/html" } });
   const file = await open();
-  await expect(download(clusterOf([page], []), "main", file)).rejects.toThrow("not of Timberline");
+  await expect(download(clusterOf([page], []), file)).rejects.toThrow("not of Timberline");
 });

@@ -45,7 +45,7 @@ export async function backedUp(
   path = fileOf(),
 ): Promise<string> {
   const file = await BackupFile.open(path, earlier);
-  await download(connectionTo(api), "main", file).finally(() => file.close());
+  await download(connectionTo(api), file).finally(() => file.close());
   return path;
 }
 
@@ -62,8 +62,7 @@ export async function stepsIn(
 }
 
 export async function restore(api: Harness, paths: readonly string[], log?: string): Promise<Harness> {
-  const target = { url: "", cluster: "main", token: undefined };
-  await sendSteps({ main: connectionTo(api), target }, await stepsIn(paths, log), () => undefined, 0);
+  await sendSteps(connectionTo(api), await stepsIn(paths, log), () => undefined, 0);
   return api;
 }
 

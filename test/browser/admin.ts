@@ -49,7 +49,7 @@ export class Admin {
 
   /** Moves leadership to a node, and crashes it. */
   async crashAsLeader(node: number): Promise<void> {
-    await this.#send("POST", "/v1/clusters/main/leader", JSON.stringify({ node }), {
+    await this.#send("POST", "/v1/cluster/leader", JSON.stringify({ node }), {
       "Content-Type": "application/json",
     });
     await this.#send("POST", `/v1/local/nodes/${node}/abort`);

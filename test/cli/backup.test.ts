@@ -5,12 +5,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import fc from "fast-check";
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Connection } from "../../src/client/connection.ts";
 import { readLines } from "../../src/client/reading.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 import { takeFileLock } from "../../src/local/data-lock.ts";
 import { pack } from "../../src/log/packed.ts";
+import { startTimberline } from "../../src/testing.ts";
 import { CuttingProxy } from "../client/cutting-proxy.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { jsonBatches, namesAfter, plainBatches, times } from "./drawn-logs.ts";
@@ -32,9 +33,16 @@ async function run(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
+/** Starts an empty cluster of one node, which ends with the test. `at` points a command at it. */
+async function another(vars: Readonly<Record<string, string>> = {}) {
+  const { url, stop } = await startTimberline({ nodes: 1, vars: { CLUSTER: "another", ...vars } });
+  onTestFinished(stop);
+  return { url, client: new Timberline({ url }), at: ["--url", url] as const };
+}
+
 /** All lines that `export` writes, without a program of its own. */
-async function exported(log: string, of = "main"): Promise<string> {
-  const connection = new Connection({ url: cluster.url, cluster: of });
+async function exported(log: string, url = cluster.url): Promise<string> {
+  const connection = new Connection({ url });
   let lines = "";
   for await (const { records } of readLines(connection, `logs/${encodeURIComponent(log)}/export`, {}))
     lines += records.map((line) => `${line}\n`).join("");
@@ -112,13 +120,12 @@ describe("a backup", () => {
       await writing;
       proxy.stop();
     }
-    await run("clusters", "create", "copy");
-    await run("restore", path("under-load"), "--cluster", "copy");
-    const [before, after] = [await exported("first"), await exported("first", "copy")];
+    const { url, at, client: copy } = await another();
+    await run("restore", path("under-load"), ...at);
+    const [before, after] = [await exported("first"), await exported("first", url)];
     expect(before.startsWith(after)).toBe(true);
-    expect((await exported("second")).startsWith(await exported("second", "copy"))).toBe(true);
-    expect(await exported("fork", "copy")).toBe(await exported("fork"));
-    const copy = new Timberline({ url: cluster.url, cluster: "copy" });
+    expect((await exported("second")).startsWith(await exported("second", url))).toBe(true);
+    expect(await exported("fork", url)).toBe(await exported("fork"));
     const { tail, earliest } = await copy.log("first").describe();
     expect([earliest, tail - 8 - (await copy.log("second").describe()).tail]).toEqual([
       2,
@@ -168,9 +175,9 @@ describe("a backup", () => {
         code: 1,
         stderr: expect.stringMatching(/can't be used\. .* ends at the index \d+/),
       });
-    await run("clusters", "create", "stranger");
+    const stranger = await another();
     expect(
-      await program.run("backup", path("thursday"), "--since", path("monday"), "--cluster", "stranger"),
+      await program.run("backup", path("thursday"), "--since", path("monday"), ...stranger.at),
     ).toMatchObject({ code: 1, stderr: expect.stringContaining("of another cluster") });
     expect(existsSync(path("thursday.partial"))).toBe(false);
   });
@@ -206,18 +213,18 @@ describe("a backup", () => {
     bytes[bytes.length - 500_000] = (bytes[bytes.length - 500_000] ?? 0) ^ 1;
     writeFileSync(path("damaged"), bytes);
     writeFileSync(path("short"), readFileSync(path("whole")).subarray(0, -1));
-    await run("clusters", "create", "empty");
+    const empty = await another();
     for (const name of ["damaged", "short", "none"])
-      expect(await program.run("restore", path(name), "--cluster", "empty")).toMatchObject({
+      expect(await program.run("restore", path(name), ...empty.at)).toMatchObject({
         code: 1,
         stdout: "",
       });
-    expect(await run("logs", "ls", "--cluster", "empty")).toBe("");
+    expect(await run("logs", "ls", ...empty.at)).toBe("");
   });
 
   test("overwrites nothing, and can be restored twice, or one log under another name", async () => {
     const refused = await program.run("restore", path("whole"));
-    expect(refused).toMatchObject({ code: 3, stderr: expect.stringContaining("clusters create") });
+    expect(refused).toMatchObject({ code: 3, stderr: expect.stringContaining("variable CLUSTER") });
     expect(await program.run("restore", path("whole"), "--log", "fork")).toMatchObject({ code: 3 });
     for (let time = 0; time < 2; time += 1)
       await run("restore", path("whole"), "--log", "fork", "--as", "fork-again");
@@ -238,12 +245,12 @@ describe("a backup", () => {
   });
 
   test("is not restored over a log that a client has made since an earlier run", async () => {
-    await run("clusters", "create", "used");
-    await run("restore", path("whole"), "--cluster", "used");
-    const second = new Timberline({ url: cluster.url, cluster: "used" }).log("second");
+    const used = await another();
+    await run("restore", path("whole"), ...used.at);
+    const second = used.client.log("second");
     await second.delete();
     await second.create();
-    expect(await program.run("restore", path("whole"), "--cluster", "used")).toMatchObject({
+    expect(await program.run("restore", path("whole"), ...used.at)).toMatchObject({
       code: 3,
       stderr: expect.stringContaining("a log second that this restore has not made"),
     });
@@ -270,40 +277,38 @@ describe("a backup", () => {
   });
 
   test("names the logs whose records may be too old to stay", async () => {
-    await run("clusters", "create", "aging", "weur");
-    const aging = new Timberline({ url: cluster.url, cluster: "aging" });
+    const { at, client: aging } = await another();
     await aging.log("brief").create({ retention: { ageMs: 1 } });
     await aging.log("long").create({ retention: { ageMs: 86_400_000 } });
-    await run("backup", path("aging"), "--cluster", "aging");
+    await run("backup", path("aging"), ...at);
     expect(await run("restore", path("aging"), "--verify")).toMatch(/too old.*: brief\. .*--keep-all/);
     expect(await run("restore", path("aging"), "--verify", "--keep-all")).not.toContain("too old");
   });
 
   test("brings a public log back as public, and a private one as private", async () => {
-    for (const name of ["shown", "shown-again"]) await run("clusters", "create", name, "weur");
-    const logOf = (name: string, log: string) => new Timberline({ url: cluster.url, cluster: name }).log(log);
-    for (const log of ["open", "shut"]) await logOf("shown", log).create({ public: true });
-    await logOf("shown", "shut").create({ public: false });
-    await run("backup", path("shown"), "--cluster", "shown");
-    await run("restore", path("shown"), "--cluster", "shown-again");
-    expect(await logOf("shown-again", "open").describe()).toMatchObject({ public: true });
-    expect(await logOf("shown-again", "shut").describe()).toMatchObject({ public: false });
+    const [shown, again] = await Promise.all([another(), another()]);
+    for (const log of ["open", "shut"]) await shown.client.log(log).create({ public: true });
+    await shown.client.log("shut").create({ public: false });
+    await run("backup", path("shown"), ...shown.at);
+    await run("restore", path("shown"), ...again.at);
+    expect(await again.client.log("open").describe()).toMatchObject({ public: true });
+    expect(await again.client.log("shut").describe()).toMatchObject({ public: false });
   });
 
   test("names the logs that were not whole when it was made", async () => {
-    await run("clusters", "create", "half");
+    const half = await another();
     const place = { start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
     const step = { kind: "restore", name: "begun", from: "file", step: { kind: "begin", ...place } };
-    await fetch(`${cluster.url}/v1/clusters/half/restore`, {
+    await fetch(`${half.url}/v1/cluster/restore`, {
       method: "POST",
       body: new Uint8Array(pack([step])),
     });
-    expect(await run("logs", "describe", "begun", "--cluster", "half")).toContain("not whole yet");
-    expect(await program.run("export", "begun", "--cluster", "half")).toMatchObject({
+    expect(await run("logs", "describe", "begun", ...half.at)).toContain("not whole yet");
+    expect(await program.run("export", "begun", ...half.at)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("not whole yet"),
     });
-    await run("backup", path("half"), "--cluster", "half");
+    await run("backup", path("half"), ...half.at);
     for (let time = 0; time < 2; time += 1)
       expect(
         await program.run("restore", path("half"), "--log", "begun", "--as", "begun-again"),
@@ -343,15 +348,13 @@ describe("a backup", () => {
     const news = await client.subscription("taken").claim("me");
     expect(news?.logs.map(({ name }) => name)).toEqual(["jobs/2", "jobs/4"]);
 
-    await run("clusters", "create", "awake");
-    expect(await run("restore", path("woken"), "--cluster", "awake")).toContain("only with --subscriptions");
-    const there = new Timberline({ url: cluster.url, cluster: "awake" });
+    const { at, client: there } = await another();
+    expect(await run("restore", path("woken"), ...at)).toContain("only with --subscriptions");
     expect(await there.subscriptions()).toEqual([]);
     // The cluster is in use already.
     await there.log("extra").create();
     await there.subscription("taken").create({ ...settings, logs: ["second"] });
-    for (let time = 0; time < 2; time += 1)
-      await run("restore", path("woken"), "--cluster", "awake", "--subscriptions");
+    for (let time = 0; time < 2; time += 1) await run("restore", path("woken"), ...at, "--subscriptions");
     expect((await there.subscription("taken").get()).logs).toContainEqual(
       expect.objectContaining({ name: "second" }),
     );
@@ -375,14 +378,11 @@ describe("a backup", () => {
   });
 
   test("of four groups is restored into a cluster with two", async () => {
-    for (const [name, groups] of Object.entries({ four: 4, two: 2 })) {
-      const body = JSON.stringify({ regions: ["weur"], groups });
-      const headers = { "Content-Type": "application/json" };
-      const made = await fetch(`${cluster.url}/v1/clusters/${name}`, { method: "PUT", headers, body });
-      expect(made.status).toBe(201);
-    }
-    const four = new Timberline({ url: cluster.url, cluster: "four" });
-    const two = new Timberline({ url: cluster.url, cluster: "two" });
+    const [from, into] = await Promise.all([
+      another({ CLUSTER: "four", GROUPS: "4" }),
+      another({ GROUPS: "2" }),
+    ]);
+    const [four, two] = [from.client, into.client];
     // The source and its fork have names of different groups, in both clusters.
     const [source, fork] = ["north", "south"];
     await four.log(source).create();
@@ -392,13 +392,13 @@ describe("a backup", () => {
     await four.cluster().limit("acme:", { logs: 7 });
     await four.subscription("worker").create({ logs: [fork], wakeLog: "wakes", from: { [fork]: 1 } });
     const files = [path("four"), path("four-later")] as const;
-    await run("backup", files[0], "--cluster", "four");
+    await run("backup", files[0], ...from.at);
     const { index } = await four.log(fork).append({ data: "three" });
     await four.log(source).delete();
-    const later = await run("backup", files[1], "--since", files[0], "--cluster", "four", "--json");
+    const later = await run("backup", files[1], "--since", files[0], ...from.at, "--json");
     expect(JSON.parse(later)).toMatchObject({ cluster: "four", groups: 4 });
-    await run("restore", ...files, "--cluster", "two", "--subscriptions");
-    expect(await exported(fork, "two")).toBe(await exported(fork, "four"));
+    await run("restore", ...files, ...into.at, "--subscriptions");
+    expect(await exported(fork, into.url)).toBe(await exported(fork, from.url));
     await expect(two.log(source).describe()).rejects.toThrow("log-gone");
     expect((await two.cluster().tenant("acme:")).limits).toMatchObject({ logs: 7 });
     expect((await two.subscription("worker").get()).logs).toMatchObject([{ name: fork, from: 1 }]);

@@ -164,8 +164,6 @@ test("a consumer whose name is mistyped is not moved, and not made", async () =>
 
 describe("clusters", () => {
   test("show their state, and change their leader and members", async () => {
-    expect(await jsonOf("clusters", "create", "second", "weur")).toMatchObject({ regions: ["weur"] });
-    expect((await program.run("clusters", "ls")).stdout).toMatch(/^second +weur$/m);
     expect(await jsonOf("transfer", "3")).toMatchObject({ leader: 3 });
     expect(await jsonOf("status")).toMatchObject({ name: "main", leader: 3 });
     const replaced = await program.run("members", "replace", "1", "sam", "--json");
@@ -219,7 +217,7 @@ describe("with a lost majority", () => {
     const { stdout, code } = await program.run("doctor", "--url", url());
     expect(stdout).toMatch(/^wrong +nodes +Only 2 of 5 nodes answer/m);
     expect(code).toBe(1);
-    expect(requests).toEqual(["GET /healthz", "GET /v1/clusters/main"]);
+    expect(requests).toEqual(["GET /healthz", "GET /v1/cluster"]);
   });
 
   test("doctor compares the leader's clock with this machine's", async () => {
@@ -238,14 +236,14 @@ describe("with a lost majority", () => {
     });
     expect(bodies).toEqual([]);
     expect((await program.run("recover", "--url", url(), "--confirm", "main")).code).toBe(0);
-    expect(requests.at(-1)).toBe("POST /v1/clusters/main/members/2/recover");
+    expect(requests.at(-1)).toBe("POST /v1/cluster/members/2/recover");
     expect(bodies).toEqual([{ lost: [1, 3, 4, 5], accept_data_loss: true }]);
   });
 
   test("transfer does not try a node that is down", async () => {
     const refused = await program.run("transfer", "3", "--url", url());
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("Node 3 is down") });
-    expect(requests.at(-1)).toBe("GET /v1/clusters/main");
+    expect(requests.at(-1)).toBe("GET /v1/cluster");
   });
 });
 
@@ -311,7 +309,6 @@ describe("tokens", () => {
     expect(JSON.parse(stdout)).toMatchObject({
       actions: ["read", "append"],
       prefix: "orders/",
-      cluster: "main",
     });
     const { stdout: found } = await bearer.run("doctor");
     expect(found).toMatch(/^ok +token +Allows read, append/m);

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { SignJWT } from "jose";
 import { beforeAll, expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
+import { startTimberline } from "../../src/testing.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { Program } from "./program.ts";
 
@@ -101,9 +102,10 @@ test("an administrator limits a tenant, sees what it uses, and gets the limits b
   expect(text).toMatch(/tenant_work_seconds_total\{.*tenant="c:"\} 0\.\d/);
   const file = join(cluster.directory, "tenants.backup");
   await run("backup", file);
-  await admin.cluster("again").create();
-  await run("restore", file, "--cluster", "again");
-  expect((await admin.cluster("again").tenant("c:")).limits).toMatchObject({ logs: 1, subscriptions: 2 });
+  await using again = await startTimberline({ nodes: 1 });
+  await run("restore", file, "--url", again.url);
+  const restored = await new Timberline({ url: again.url }).cluster().tenant("c:");
+  expect(restored.limits).toMatchObject({ logs: 1, subscriptions: 2 });
 });
 
 test("a tenant can't change its limits, and sees no other tenant", async () => {

@@ -198,14 +198,13 @@ describe("an append without an answer", () => {
 });
 
 describe("a request", () => {
-  it("goes below the prefix of the URL, to the cluster of the client", async () => {
+  it("goes below the prefix of the URL", async () => {
     const page = () => Response.json({ records: [], next: 0, tail: 0, complete: true, closed: false });
-    const main = clientOf([page()]);
-    await main.log.page();
-    expect(main.requests[0]?.url).toBe("https://log.test/below/v1/logs/orders/records");
-    const other = clientOf([page()], { cluster: "eu" });
-    await other.log.page({ from: { last: 2 } });
-    expect(other.requests[0]?.url).toBe("https://log.test/below/v1/clusters/eu/logs/orders/records?from=-2");
+    const { log, requests } = clientOf([page(), page()]);
+    await log.page();
+    expect(requests[0]?.url).toBe("https://log.test/below/v1/logs/orders/records");
+    await log.page({ from: { last: 2 } });
+    expect(requests[1]?.url).toBe("https://log.test/below/v1/logs/orders/records?from=-2");
   });
 
   it("for a fork goes to the new log, and names the source", async () => {

@@ -30,7 +30,7 @@ async function sessionWithTail(): Promise<Socket> {
 /** Splits the group of the log `moves`. Returns a session of that group, once it has said that the log has moved. */
 async function split(group: string): Promise<Socket> {
   const session = await vi.waitFor(sessionWithTail, 60_000);
-  const path = `/v1/clusters/main/groups/${group}/splits`;
+  const path = `/v1/cluster/groups/${group}/splits`;
   // The group refuses until its last split is complete.
   await expect.poll(async () => (await send(cluster.url, "POST", path)).status).toBe(202);
   await session.until("moved");

@@ -2,6 +2,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
+import { startTimberline } from "../../src/testing.ts";
 import { Program } from "../cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog } from "./requests.ts";
@@ -11,13 +12,12 @@ const recordBytes = 100_000;
 /** Together they have ten times the bytes that a node may store. */
 const count = (10 * storageBytesMax) / recordBytes;
 
-const cluster = useCluster({
-  vars: {
-    STORAGE_MAX_BYTES: String(storageBytesMax),
-    ARCHIVE_AFTER_BYTES: "200000",
-    ARCHIVE_VOLUME_BYTES: "400000",
-  },
-});
+const vars = {
+  STORAGE_MAX_BYTES: String(storageBytesMax),
+  ARCHIVE_AFTER_BYTES: "200000",
+  ARCHIVE_VOLUME_BYTES: "400000",
+};
+const cluster = useCluster({ vars });
 
 const textOf = (i: number): string => `${i} `.padEnd(recordBytes, "x");
 
@@ -61,13 +61,12 @@ test("a log of ten times the size of its nodes is read, forked, trimmed and dele
 
   const program = new Program(cluster.directory, { TIMBERLINE_URL: url });
   const file = join(cluster.directory, "all.backup");
-  for (const line of [`backup ${file}`, "clusters create copy", `restore ${file} --cluster copy`])
+  await using other = await startTimberline({ nodes: 1, vars });
+  for (const line of [`backup ${file}`, `restore ${file} --url ${other.url}`])
     expect(await program.run(...line.split(" "))).toMatchObject({ code: 0 });
-  const copy = new Timberline({ url, cluster: "copy" });
+  const copy = new Timberline({ url: other.url });
   expect(await numbers(copy.log("source"), 0)).toEqual(upTo(0, count));
   expect(await numbers(copy.log("fork"), 0)).toEqual(upTo(0, count / 2));
-  await copy.log("source").delete();
-  await copy.log("fork").delete();
 
   await source.trim(count - 10);
   expect(await numbers(source, count - 10)).toEqual(upTo(count - 10, count));

@@ -89,7 +89,6 @@ test("the next split takes another id, and the status and the bootstrap go on wo
   expect(await ids()).toEqual(["0", "8001"]);
   expect((await fetch(`${local.url}/readyz`)).status).toBe(200);
   expect(await cluster.metrics()).toContain('timberline_groups{cluster="main"} 2\n');
-  expect(await cluster.create({ groups: 1 })).toMatchObject({ name: "main" });
   expect(await send("DELETE", "0/splits/8001")).toBe("409 split-refused");
 });
 

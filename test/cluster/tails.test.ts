@@ -4,7 +4,8 @@ import { describe, expect, test, vi } from "vitest";
 import { type FollowOptions, followEvents } from "../../scripts/tails/follow-events.ts";
 import { followSocket } from "../../scripts/tails/follow-socket.ts";
 import { Timberline } from "../../src/client/index.ts";
-import { crashLeader, untilServed } from "../../src/local/requests.ts";
+import { crashLeader } from "../../src/local/requests.ts";
+import { startTimberline } from "../../src/testing.ts";
 import { useCluster } from "./local-cluster.ts";
 import { PipelinedAppender } from "./pipelined-appender.ts";
 import { appendText, createLog, readFrom, send } from "./requests.ts";
@@ -185,13 +186,12 @@ describe("a session", () => {
 });
 
 test("with two groups, a session serves the logs of one, forks too, and the client reaches them all", async () => {
-  const making = { method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"groups":2}' };
-  await untilServed(new URL("/v1/clusters/two", cluster.url), making);
-  const client = new Timberline({ url: cluster.url, cluster: "two" });
+  await using two = await startTimberline({ vars: { GROUPS: "2" } });
+  const client = new Timberline({ url: two.url });
   // `orders` and `copy` have slots of the first group, and `source` has one of the second.
   for (const log of ["orders", "source"]) await client.log(log).create();
   const sessionFor = async (log: string): Promise<Socket> => {
-    const session = new Socket(cluster.url, `/v1/clusters/two/sessions?log=${log}`);
+    const session = new Socket(two.url, `/v1/sessions?log=${log}`);
     await session.until("welcome");
     return session;
   };

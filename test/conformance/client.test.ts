@@ -91,7 +91,7 @@ describe("the protocol's client", () => {
       await producer.flush();
       const { leader } = await currentLeader(cluster.url);
       const init = { headers: { "Content-Type": "application/json" }, body: `{"node":${(leader % 3) + 1}}` };
-      expect(await send(cluster.url, "POST", "/v1/clusters/main/leader", init)).toMatchObject({
+      expect(await send(cluster.url, "POST", "/v1/cluster/leader", init)).toMatchObject({
         status: 200,
       });
     }

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { Store } from "../../examples/projects/key-value/store.ts";
 import { Queue } from "../../examples/projects/work-queue/queue.ts";
 import { type Log, Timberline } from "../../src/client/index.ts";
-import { untilServed } from "../../src/local/requests.ts";
 import { type LocalTimberline, startTimberline } from "../../src/testing.ts";
 import { Example } from "./example.ts";
 
@@ -60,10 +59,8 @@ test("a work queue: a worker is killed, and another one does its job; a bad job 
 });
 
 test("the queue and the store run on a cluster with eight groups", async () => {
-  const body = JSON.stringify({ groups: 8, regions: ["weur"] });
-  const making = { method: "PUT", headers: { "Content-Type": "application/json" }, body };
-  await untilServed(new URL("/v1/clusters/eight", timberline.url), making);
-  const client = new Timberline({ url: timberline.url, cluster: "eight" });
+  await using eight = await startTimberline({ nodes: 1, vars: { GROUPS: "8" } });
+  const client = new Timberline({ url: eight.url });
   const [queue, store] = [new Queue(client, "jobs", [0, 0]), new Store(client)];
   await store.set("job", "new");
   await queue.add("done");

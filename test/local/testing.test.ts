@@ -12,7 +12,7 @@ test("a test's cluster loses its leader and moves leadership on request, and sto
     await using timberline = await startTimberline({ token: "t", vars: { ELECTION_TIMEOUT_MS: "2000" } });
     address = timberline.url;
     const status = async () => {
-      const response = await fetch(`${address}/v1/clusters/main`, { headers: { Authorization: "Bearer t" } });
+      const response = await fetch(`${address}/v1/cluster`, { headers: { Authorization: "Bearer t" } });
       return (await response.json()) as { leader: number | null };
     };
     expect((await fetch(`${address}/v1/logs`)).status).toBe(401);

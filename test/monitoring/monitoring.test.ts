@@ -20,7 +20,7 @@ beforeAll(async () => {
   });
   text = await (await fetch(new URL("/metrics?consumers=watched&tenants=w", cluster.url))).text();
   // The metrics of groups appear with the first split.
-  await untilServed(new URL("/v1/clusters/main/groups/0/splits", cluster.url), { method: "POST" });
+  await untilServed(new URL("/v1/cluster/groups/0/splits", cluster.url), { method: "POST" });
   const all = await vi.waitFor(
     async () => {
       const later = await (await fetch(new URL("/metrics", cluster.url))).text();

@@ -6,6 +6,7 @@ import { theEnd } from "../../src/backup/moment.ts";
 import { partsOf } from "../../src/backup/parts.ts";
 import type { Env } from "../../src/http/env.ts";
 import { slotOf } from "../../src/log/slot.ts";
+import { serveOwn } from "../../src/own-client.ts";
 import { keyOf } from "../../src/scheduled/backups.ts";
 import worker from "../../src/worker.ts";
 
@@ -38,15 +39,20 @@ beforeAll(async () => {
     expect((await request("POST", "logs/large/records", new Uint8Array(1_000_000))).status).toBe(200);
 });
 
-it("a cron trigger backs up each cluster as a whole", async () => {
-  const groups = new Blob([JSON.stringify({ regions: ["weur"], groups: 2 })], { type: "application/json" });
-  expect((await request("PUT", "clusters/second", groups)).status).toBe(201);
-  // Each group has one of these logs.
-  expect(["south", "north"].map((name) => slotOf(name) >> 15)).toEqual([0, 1]);
-  for (const name of ["south", "north"])
-    expect((await request("PUT", `clusters/second/logs/${name}`)).status).toBe(201);
+it("a cron trigger backs up the cluster as a whole", async () => {
   await ring(night);
   expect(await tailsIn(keyOf("main", night))).toEqual({ large: 10 });
+});
+
+it("a backup has all groups, and the name of its cluster", async () => {
+  const vars = { CLUSTER: "second", REGIONS: "weur", GROUPS: "2" };
+  // Each group has one of these logs.
+  expect(["south", "north"].map((name) => slotOf(name) >> 15)).toEqual([0, 1]);
+  for (const name of ["south", "north"]) {
+    const making = new Request(`http://timberline.localhost/v1/logs/${name}`, { method: "PUT" });
+    expect((await serveOwn(making, { ...env, ...vars })).status).toBe(201);
+  }
+  await ring(night, vars);
   expect(await tailsIn(keyOf("second", night))).toEqual({ south: 0, north: 0 });
 });
 
@@ -57,22 +63,19 @@ it("the newest backups stay, and whatever else is in the bucket", async () => {
   expect((await keys()).filter((key) => key.startsWith("main/"))).toEqual([...newest, "main/notes.txt"]);
 });
 
-it("a cluster that can't be backed up keeps its backups, and the others get theirs", async () => {
+it("a cluster that can't be backed up keeps its backups", async () => {
   const abort = vi.fn(async () => undefined);
   const uploadPart = () => Promise.reject(new Error("the bucket is out of reach"));
   const failing = {
-    createMultipartUpload: async (key: string) =>
-      key.startsWith("main/") ? { uploadPart, abort } : bucket.createMultipartUpload(key),
+    createMultipartUpload: async () => ({ uploadPart, abort }),
     list: (options: R2ListOptions) => bucket.list(options),
     delete: (names: string[]) => bucket.delete(names),
   };
   const before = await keys();
-  const logged = vi.spyOn(console, "error").mockReturnValue();
-  const rung = ring(night + 9 * dayMs, { BACKUPS: failing as unknown as R2Bucket });
-  await expect(rung).rejects.toThrow("not backed up: main");
-  expect([abort, logged].map(({ mock }) => mock.calls.length)).toEqual([1, 1]);
-  logged.mockRestore();
-  expect(await keys()).toEqual([...before, keyOf("second", night + 9 * dayMs)].toSorted());
+  const rung = ring(night + 9 * dayMs, { BACKUPS: failing as unknown as R2Bucket, BACKUPS_KEEP: "1" });
+  await expect(rung).rejects.toThrow("the bucket is out of reach");
+  expect(abort).toHaveBeenCalledOnce();
+  expect(await keys()).toEqual(before);
 });
 
 it.each([

@@ -62,7 +62,7 @@ function distantCluster(url: string, regions: readonly string[]): DistantCluster
     async lead(region) {
       const body = JSON.stringify({ node: regions.indexOf(region) + 1 });
       const headers = { "content-type": "application/json" };
-      await untilServed(new URL("/v1/clusters/main/leader", url), { method: "POST", headers, body });
+      await untilServed(new URL("/v1/cluster/leader", url), { method: "POST", headers, body });
     },
     crashLeader: async () => void (await crashLeader(url)),
     untilAsleep: () => untilAsleep(url),

@@ -34,11 +34,11 @@ export async function backUp(path: string, since: string | undefined): Promise<v
 }
 
 async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promise<void> {
-  const { main, target } = connect();
+  const { connection, target } = connect();
   const partial = `${path}.partial`;
   const file = await BackupFile.open(partial, earlier);
   const onLost = async (error: unknown) => say(`${await reasonOf(error, target)} Trying again.`);
-  const fetchAll = (onProgress: Progress) => download(main, target.cluster, file, { onProgress, onLost });
+  const fetchAll = (onProgress: Progress) => download(connection, file, { onProgress, onLost });
   const groups = await resumable(() => withProgress("Backing up", fetchAll, "entries"))
     .finally(() => file.close())
     .catch(async (error: unknown) => {
@@ -50,8 +50,9 @@ async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promis
     });
   await rename(partial, path);
   const { size: bytes } = await stat(path);
-  const done = { file: path, cluster: target.cluster, ...momentOf(groups), bytes };
-  await answer(done, () => `${path} has ${target.cluster} as of ${timeOf(groups)} (${size(bytes)}).`);
+  const cluster = groups[0]?.head.cluster;
+  const done = { file: path, cluster, ...momentOf(groups), bytes };
+  await answer(done, () => `${path} has ${cluster} as of ${timeOf(groups)} (${size(bytes)}).`);
 }
 
 /** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */

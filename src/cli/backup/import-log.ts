@@ -24,11 +24,13 @@ export async function importLog(path: string, wanted: Omit<ImportTarget, "from" 
   // The whole file is checked before anything is written.
   let records = 0;
   for await (const { step } of importSteps(path, target)) if (step.kind === "batch") records += step.count;
-  const client = connect();
-  await tailsOf(client.timberline, from, new Set([name]), name);
+  const { timberline, connection } = connect();
+  await tailsOf(timberline, from, new Set([name]), name);
   const steps = importSteps(path, target);
-  await resumable(() => withProgress("Importing", (progress) => sendSteps(client, steps, progress, records)));
-  await assertThere(client.timberline, [name], name);
+  await resumable(() =>
+    withProgress("Importing", (progress) => sendSteps(connection, steps, progress, records)),
+  );
+  await assertThere(timberline, [name], name);
   await answer({ name, records }, () => `${name} has ${count(records, "record")}.`);
 }
 

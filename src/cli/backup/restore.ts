@@ -61,13 +61,15 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   const tails = await tailsOf(client.timberline, from, wanted, as ?? null);
   const steps = stepsOf(() => partsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
   await resumable(async () => {
-    await withProgress("Restoring", (progress) => sendSteps(client, steps, progress, found.records));
+    await withProgress("Restoring", (progress) =>
+      sendSteps(client.connection, steps, progress, found.records),
+    );
     if (log === undefined)
       for (const [prefix, limits] of contents.limits) await client.timberline.cluster().limit(prefix, limits);
     if (subscriptions) await restoreSubscriptions(client.timberline, contents);
   });
   await assertThere(client.timberline, lastingNames(selection, keepAll), as ?? null);
-  await answer(found, () => `${restoredText(as ?? client.target.cluster, found)} ${text()}`);
+  await answer(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
 

@@ -1,4 +1,4 @@
-import type { Call } from "../../client/connection.ts";
+import type { Call, Connection } from "../../client/connection.ts";
 import { isProblem } from "../../client/errors.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import { pause } from "../../client/pause.ts";
@@ -6,7 +6,6 @@ import type { Timberline } from "../../client/timberline.ts";
 import { RESTORE_STEPS_MAX } from "../../log/limits.ts";
 import { pack } from "../../log/packed.ts";
 import type { RestoreCommand } from "../../log/types.ts";
-import type { Client } from "../connect.ts";
 import { exitCodes, Failure } from "../failure.ts";
 import { type Progress, say } from "../output.ts";
 
@@ -23,7 +22,7 @@ interface PartlyDone {
 
 /** Sends the steps in their order, one request at a time, and shows the progress towards `total` records. */
 export async function sendSteps(
-  { main, target }: Pick<Client, "main" | "target">,
+  connection: Connection,
   steps: AsyncIterable<RestoreCommand>,
   progress: Progress,
   total: number,
@@ -33,7 +32,7 @@ export async function sendSteps(
   /** Sends again while the cluster is full, because its archive may make room. Throws after the deadline. */
   const send = async (call: Call, deadline: number): Promise<PartlyDone | undefined> => {
     try {
-      return await main.json(call);
+      return await connection.json(call);
     } catch (error) {
       if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
       if (!isTold)
@@ -49,7 +48,7 @@ export async function sendSteps(
     for (let left = commands; left.length > 0; ) {
       const call = {
         method: "POST",
-        path: `clusters/${encodeURIComponent(target.cluster)}/restore`,
+        path: "cluster/restore",
         headers: { "Content-Type": "application/vnd.timberline.restore" },
         body: new Uint8Array(pack(left)),
         isRepeatable: true,
@@ -125,5 +124,5 @@ async function* logsThere(timberline: Timberline, only: string | null): AsyncGen
 
 function inTheWayText(name: string, only: string | null): string {
   if (only !== null) return `Nothing was done: there is a log ${name} already. Choose another name.`;
-  return `Nothing was done: the cluster has a log ${name} that this restore has not made. Make a new cluster with \`timberline clusters create NAME\`, and name it with --cluster. With one group, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`;
+  return `Nothing was done: the cluster has a log ${name} that this restore has not made. For an empty cluster, give the Worker's variable CLUSTER a new name, and deploy. With one group, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`;
 }

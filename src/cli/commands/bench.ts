@@ -61,8 +61,8 @@ export const rehearse = command({
     output: option("-o, --output <FILE>", "a new file for the report (default: rehearsal-TIME.md)", name),
   },
   async run(options) {
-    const { url, context, cluster } = globalOptions;
-    if ((url ?? context ?? cluster) !== undefined)
+    const { url, context } = globalOptions;
+    if ((url ?? context) !== undefined)
       throw misuse("A rehearsal makes its own cluster. `timberline bench` measures one that exists.");
     // Loaded on demand, so that other commands start faster.
     const { runRehearsal } = await import("../rehearse/run.ts");

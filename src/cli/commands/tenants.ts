@@ -96,16 +96,15 @@ export const token = group("Make signed tokens, and see what one allows.", {
     },
     async run({ actions, prefix = "", expires, issuer, audience, stdin, ...options }) {
       const key = await keyFrom(stdin);
-      const { cluster = "main" } = globalOptions;
       const expiresAt = Number.isFinite(expires) ? Date.now() + expires : null;
       const limits = limitsOf(options);
-      const claims = { actions, prefix, cluster, ...(limits && { limits: limitsJson(limits) }) };
+      const claims = { actions, prefix, ...(limits && { limits: limitsJson(limits) }) };
       const token = new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).setIssuedAt();
       if (expiresAt !== null) token.setExpirationTime(new Date(expiresAt));
       if (issuer !== undefined) token.setIssuer(issuer);
       if (audience !== undefined) token.setAudience(audience);
       const signed = await token.sign(key);
-      const permissions = { actions, prefix, cluster, expiresAt, ...(limits && { limits }) };
+      const permissions = { actions, prefix, expiresAt, ...(limits && { limits }) };
       // Standard output has only the token, so a shell can capture it.
       if (!globalOptions.json) say(permissionsText(permissions));
       await answer({ token: signed, ...permissions }, () => signed);

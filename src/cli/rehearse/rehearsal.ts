@@ -80,7 +80,6 @@ async function start(plan: Plan, { stage, secrets, signal }: Setting): Promise<T
   const deadline = performance.now() + readyPatienceMs;
   for (;;) {
     try {
-      await client.cluster().create({ signal });
       await client.log(probedLog).create({}, { signal });
       return { ...plan, url, token, client, signal };
     } catch (error) {

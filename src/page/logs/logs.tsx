@@ -78,10 +78,9 @@ function LogList() {
 }
 
 function NothingFound({ at: { prefix, contains, cursors } }: { readonly at: ListPlace }) {
-  const { name } = useSession().client.cluster();
   if (cursors.length > 0) return <p>There are no more logs.</p>;
   if (contains || prefix) return <p>No log has such a name.</p>;
-  const target = `--url ${url.href.replace(/\/$/, "")}${name === "main" ? "" : ` --cluster ${name}`}`;
+  const target = `--url ${url.href.replace(/\/$/, "")}`;
   return (
     <div class="card stack first">
       <p>There are no logs yet. This makes one, with a first record:</p>

@@ -111,11 +111,3 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
     { kind: "split", cancel: { at: split.at, acceptsLoss: true } },
   ]);
 });
-
-test("`clusters create --groups` makes a cluster with that many groups", async () => {
-  const program = await programFor(await fourGroups());
-  expect((await program.run("clusters", "create", "eu", "--groups", "2")).stdout).toContain("with 2 groups");
-  expect((await program.run("status", "--cluster", "eu", "--group", "8")).stdout).toMatch(
-    /^eu {2}group 8 {2}term 1/,
-  );
-});

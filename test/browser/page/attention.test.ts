@@ -19,12 +19,12 @@ test("a page that nobody uses asks once a minute, and says so until somebody com
   const beganAt = await now();
   let asked = 0;
   page.on("request", (request) => {
-    if (new URL(request.url()).pathname === "/v1/clusters/main") asked += 1;
+    if (new URL(request.url()).pathname === "/v1/cluster") asked += 1;
   });
   // The first two questions may be those of the change.
   while (asked < 4) {
     await page.clock.runFor(2_000);
-    await (await fetch(`${cluster.url}/v1/clusters/main`)).text();
+    await (await fetch(`${cluster.url}/v1/cluster`)).text();
   }
   expect((await now()) - beganAt).toBeGreaterThan(unattendedEveryMs);
 

@@ -109,21 +109,6 @@ test("nodes are added, replaced and removed, and that is seen", async () => {
   await expect.poll(voters).toEqual([1, 2, 5]);
 });
 
-test("another cluster is chosen, also by the address", async () => {
-  const { page } = opened;
-  await client.cluster("eu").create();
-  await page.reload();
-  await page.getByLabel("Cluster", { exact: true }).selectOption("eu");
-  await page.waitForSelector("h1:text('Cluster eu')");
-  await page.getByText("All is well").waitFor();
-  await expectSound(opened);
-  await page.reload();
-  await page.waitForSelector("h1:text('Cluster eu')");
-  await new Timberline({ url: local.url, cluster: "eu" }).log("only/in/eu").create();
-  await page.getByRole("link", { name: "Logs" }).click();
-  await page.getByRole("link", { name: "only/in/eu" }).waitFor();
-});
-
 test("without the API nothing says that it is live or well; once it is back, all goes on", async () => {
   const { page } = opened;
   const log = client.log("silence");

@@ -299,7 +299,7 @@ test("a new log does not give its limits to a log that has the same name", async
 test("a log whose restore has not ended says so", async () => {
   const step = { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
   const body = new Uint8Array(pack([{ kind: "restore", name: "begun", from: "file", step }]));
-  await fetch(`${cluster.url}/v1/clusters/main/restore`, { method: "POST", body });
+  await fetch(`${cluster.url}/v1/cluster/restore`, { method: "POST", body });
   await page.goto(`${cluster.url}/#/logs/begun`);
   await page.getByText("not whole yet").waitFor();
 });

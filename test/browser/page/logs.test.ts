@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import { startTimberline } from "../../../src/testing.ts";
 import { Program } from "../../cli/program.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
@@ -68,9 +69,9 @@ test("the list has the logs a page at a time, with one request for each, and fin
   await page.close();
 });
 
-test("an empty list shows a command that makes the first log of its cluster", async () => {
-  await new Timberline({ url: cluster.url }).cluster("empty").create();
-  const { page } = await browser.open(`${cluster.url}/?cluster=empty#/logs`);
+test("an empty list shows a command that makes the first log", async () => {
+  await using empty = await startTimberline({ nodes: 1 });
+  const { page } = await openView(browser, empty.url, "logs");
   const command = await page.locator(".first pre").innerText();
   const [, input = "", words = ""] = /^echo '(.+)' \| npx timberline (.+)$/.exec(command) ?? [];
   expect(await new Program(cluster.directory).pipe(`${input}\n`, ...words.split(" "))).toMatchObject({

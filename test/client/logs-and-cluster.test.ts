@@ -49,19 +49,12 @@ describe("logs", () => {
 });
 
 describe("a cluster", () => {
-  it("is made, listed, and holds logs of its own", async () => {
-    const made = connect().cluster("second");
-    expect(await made.create({ regions: ["weur"] })).toEqual({ name: "second", regions: ["weur"] });
-    const client = new Timberline({ url: local.url, cluster: "second" });
-    await client.log("there").create();
-    await client.log("there").fork("forked");
-    expect(await Array.fromAsync(client.logs())).toMatchObject([{ name: "forked" }, { name: "there" }]);
-    expect((await client.clusters()).map(({ name }) => name)).toEqual(["main", "second"]);
-    expect(await client.cluster().status()).toMatchObject({ name: "second", leader: 1 });
-    expect(await client.cluster().metrics()).toContain('timberline_node_up{cluster="second",node="1"');
-    await expect(made.create({ regions: ["oc"] })).rejects.toMatchObject({
-      problem: { kind: "cluster-exists", regions: ["weur"] },
-    });
+  const small = useCluster({ nodes: 1, vars: { CLUSTER: "second" } });
+
+  it("has the name that its Worker gives it", async () => {
+    const cluster = new Timberline({ url: small.url }).cluster();
+    expect(await cluster.status()).toMatchObject({ name: "second", leader: 1 });
+    expect(await cluster.metrics()).toContain('timberline_node_up{cluster="second",node="1"');
   });
 
   it("moves its leadership, and tells that in its status", async () => {
@@ -73,8 +66,7 @@ describe("a cluster", () => {
   });
 
   it("changes its members only from the configuration that the caller knows", async () => {
-    const cluster = connect().cluster("third");
-    await cluster.create({ regions: ["weur"] });
+    const cluster = new Timberline({ url: small.url }).cluster();
     const expectedIndex = (await cluster.status()).configuration?.index ?? 0;
     const changed = await cluster.changeMembers({ add: [{ region: "eeur" }], expectedIndex });
     expect(changed.added).toEqual([2]);
