@@ -1,7 +1,7 @@
 import tab from "@bomb.sh/tab/commander";
 import { Command } from "commander";
 import { manifest } from "../local/manifest.ts";
-import { addExample, addGlobalOptions, group } from "./command.ts";
+import { addExample, addGlobalOptions } from "./command.ts";
 import { append } from "./commands/append.ts";
 import { backup, exportLog, importLog, restore } from "./commands/backups.ts";
 import { bench, rehearse } from "./commands/bench.ts";
@@ -18,45 +18,50 @@ import { subscriptions } from "./commands/subscriptions.ts";
 import { tenants, token } from "./commands/tenants.ts";
 import { helpAdvice } from "./failure.ts";
 
-// In the order of the help: a first use, then records and logs, then clusters.
-const timberline = group("A replicated log on Cloudflare Durable Objects.", {
-  init,
-  dev,
-  append,
-  read,
-  tail,
-  export: exportLog,
-  import: importLog,
-  logs,
-  snapshot,
-  consumers,
-  subscriptions,
-  status,
-  doctor,
-  bench,
-  rehearse,
-  groups,
-  members,
-  transfer,
-  recover,
-  backup,
-  restore,
-  tenants,
-  token,
-  context,
-});
+/** All commands, below the headings of the help and in its order. */
+const sections = {
+  "Work with logs:": {
+    append,
+    read,
+    tail,
+    export: exportLog,
+    import: importLog,
+    logs,
+    snapshot,
+    consumers,
+    subscriptions,
+  },
+  "Build:": { init, dev, token, bench, rehearse },
+  "Operate:": {
+    status,
+    doctor,
+    groups,
+    members,
+    transfer,
+    recover,
+    backup,
+    restore,
+    tenants,
+    context,
+  },
+};
 
 /** The whole command line. */
 export function makeProgram(): Command {
   // The commands inherit these settings, so they come first.
   const program = new Command("timberline")
+    .description("A replicated log on Cloudflare Durable Objects.")
     .version(manifest().version)
     .configureHelp({ showGlobalOptions: true })
     .showHelpAfterError(helpAdvice)
     .exitOverride()
     .hook("preAction", (_, command) => assertNamed(command));
   addGlobalOptions(program);
-  timberline(program);
+  for (const [heading, commands] of Object.entries(sections)) {
+    program.commandsGroup(heading);
+    for (const [name, define] of Object.entries(commands)) define(program.command(name));
+  }
+  program.commandsGroup("Help:").helpCommand(true);
   // The completion for shells knows only the commands that were added before.
   tab(program, { completionCommandName: "completion" });
   for (const command of program.commands) if (command.name() === "completion") addExample(command, "bash");

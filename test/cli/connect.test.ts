@@ -87,6 +87,13 @@ test("a write that is not sent again after a lost answer is never said to be", a
   said.mockRestore();
 });
 
+test("the help has its commands in groups, and none outside of them", () => {
+  const headings = makeProgram()
+    .helpInformation()
+    .match(/^\S.*:$/gm);
+  expect(headings).toEqual(["Options:", "Work with logs:", "Build:", "Operate:", "Help:"]);
+});
+
 test("the help of each command explains its arguments, and has an example", () => {
   const leaves = (group: Command): readonly Command[] =>
     group.commands.length === 0 ? [group] : group.commands.flatMap(leaves);
