@@ -39,6 +39,7 @@ const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   "unexpected-answer": "Check the address, and its path if it has one.",
   "log-gone": "Its name is free again once they are deleted too. Until then, choose another name.",
   "log-exists": "Choose another name.",
+  "cluster-incomplete": "Run the same command again.",
   "outcome-unknown": "Look before you do it again. `timberline status` shows if the cluster is well.",
   "no-leader": "`timberline status` shows why.",
   "upgrade-under-way":

@@ -57,7 +57,7 @@ export function signedPermissions(token: string): Permissions | null {
 }
 
 export function permissionsText({ actions, prefix, expiresAt, limits = {} }: Permissions): string {
-  const logs = prefix === "" ? "all logs" : `logs whose names begin with ${prefix}`;
+  const logs = prefix === "" ? "all logs" : `logs whose names begin with "${prefix}"`;
   const end = expiresAt === null ? "It never expires." : expiryText(expiresAt);
   const limited = limitsText(limits);
   return `Allows ${actions.join(", ") || "nothing"}, on ${logs}. ${limited && `Limits: ${limited}. `}${end}`;

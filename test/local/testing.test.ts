@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Miniflare } from "miniflare";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { startTimberline } from "../../src/testing.ts";
 
 test("a test's cluster loses its leader and moves leadership on request, and stops when its scope ends", async () => {
@@ -51,6 +51,17 @@ test("a test's logs survive in a directory of its own", async () => {
   await second.stop();
   expect(existsSync(data)).toBe(true);
   rmSync(data, { recursive: true });
+});
+
+test("another CLUSTER in the same directory begins empty, and leaves the old cluster as it is", async () => {
+  const data = mkdtempSync(join(tmpdir(), "timberline-testing-"));
+  onTestFinished(() => rmSync(data, { recursive: true }));
+  /** Starts the cluster of this name, and creates a log. 201: it is new. */
+  const create = async (CLUSTER: string): Promise<number> => {
+    await using timberline = await startTimberline({ nodes: 1, data, vars: { CLUSTER } });
+    return (await fetch(`${timberline.url}/v1/logs/orders`, { method: "PUT" })).status;
+  };
+  expect([await create("main"), await create("again"), await create("main")]).toEqual([201, 201, 200]);
 });
 
 test("a cluster that nobody could create says so at once, and its directory is removed", async () => {
