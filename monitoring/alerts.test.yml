@@ -177,12 +177,11 @@ tests:
               summary: A group of the cluster main has split, so see whether you expect the load and the cost of 3 groups.
               runbook: docs/guides/incidents.md#a-group-has-split
 
-  - name: a long copy is normal, but not a long founding, a doubt, or a group that can't split
+  - name: a long copy is normal, but not a long founding, or a group that can't split
     interval: 1m
     input_series:
       - { series: 'timberline_group_split_step_seconds{cluster="main",group="0",into="2",step="copying"}', values: "0+60x30" }
       - { series: 'timberline_group_split_step_seconds{cluster="main",group="4",into="6",step="founding"}', values: "0+60x30" }
-      - { series: 'timberline_group_split_step_seconds{cluster="main",group="8",into="a",step="in-doubt"}', values: "0+60x30" }
       - { series: 'timberline_group_overloaded{cluster="main",group="c",mark="load",reason="uneven"}', values: "1x30" }
       - { series: 'timberline_group_overloaded{cluster="eu",group="0",mark="storage",reason="groups-max"}', values: "1x30" }
     alert_rule_test:
@@ -194,13 +193,6 @@ tests:
             exp_annotations:
               summary: The split of group 4 of main has been founding for 20m 0s, so see which node it waits for.
               runbook: docs/guides/incidents.md#a-split-is-stuck
-      - eval_time: 2m
-        alertname: TimberlineSplitInDoubt
-        exp_alerts:
-          - exp_labels: { severity: critical, cluster: main, group: 8, into: a, step: in-doubt }
-            exp_annotations:
-              summary: The split of group 8 of main is in doubt, so bring back the nodes of group a, or give them up.
-              runbook: docs/guides/incidents.md#a-split-is-in-doubt
       - { eval_time: 10m, alertname: TimberlineCannotSplit }
       - eval_time: 20m
         alertname: TimberlineCannotSplit

@@ -86,13 +86,6 @@ groups:
           summary: The split of group {{ $labels.group }} of {{ $labels.cluster }} has been {{ $labels.step }} for {{ $value | humanizeDuration }}, so see which node it waits for.
           runbook: docs/guides/incidents.md#a-split-is-stuck
 
-      - alert: TimberlineSplitInDoubt
-        expr: timberline_group_split_step_seconds{step="in-doubt"}
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: The split of group {{ $labels.group }} of {{ $labels.cluster }} is in doubt, so bring back the nodes of group {{ $labels.into }}, or give them up.
-          runbook: docs/guides/incidents.md#a-split-is-in-doubt
 
       - alert: TimberlineCannotSplit
         expr: timberline_group_overloaded == 1

@@ -58,9 +58,6 @@ const modules = [
     changeMembers: `post ${cluster}/members`,
     removeMember: `delete ${cluster}/members/{id}`,
   }),
-  routesIn(() => import("./clusters/recovery.ts"), "clusters", {
-    recoverMember: `post ${cluster}/members/{id}/recover`,
-  }),
   routesIn(() => import("./clusters/splits.ts"), "clusters", {
     splitGroup: `post ${cluster}/groups/{group}/splits`,
     cancelSplit: `delete ${cluster}/groups/{group}/splits/{into}`,

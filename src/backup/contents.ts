@@ -129,7 +129,7 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
 }
 
 /**
- * The name for a log whose own name goes to a log of another group, which a lost alias can cause. Such a log must be restored too,
+ * The name for a log whose own name goes to a log of another group, which a salvage can cause. Such a log must be restored too,
  * even if it is deleted: forks may read its records. A long name is cut, to make room for the ending.
  */
 const secondNameOf = ({ name, group, id }: FoundLog): string =>
@@ -174,7 +174,7 @@ class Life {
   }
 
   /**
-   * Compares two lives of a name. They are in different groups only if a forced recovery has lost the name's alias. Then the
+   * Compares two lives of a name. They are in different groups only if a salvage lacks a group's last entries. Then the
    * deletion of one says nothing about the other, and requests find the one in the name's own group, even if it is older.
    */
   replaces(other: Life | undefined, groups: Groups): boolean {

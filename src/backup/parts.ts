@@ -28,21 +28,11 @@ export interface Head {
    * 0: the cluster was too full to store this time.
    */
   readonly since: number;
-  /** The term of the group's last forced recovery; 0: there was none. A recovery can lose rows that are already backed up. */
-  readonly recoveryTerm: number;
-  /** Where the group's slots ended when the answer began. Absent: at the last slot. */
-  readonly until?: number;
 }
 
-/**
- * Whether an answer with this head can continue earlier parts, whose slots ended at `until`. A group can lose slots meanwhile. But
- * if a cancelled split gives slots back, the backup that this one continues may have their logs from a group that was given up.
- */
-export function continues(head: Head, earlier: Head, until = earlier.until ?? SLOTS): boolean {
-  const { cluster, since, recoveryTerm } = earlier;
-  const isSame = head.cluster === cluster && head.since === since && head.recoveryTerm === recoveryTerm;
-  return isSame && (head.until ?? SLOTS) <= until;
-}
+/** Whether an answer with this head can continue the parts after an earlier head. */
+export const continues = (head: Head, earlier: Head): boolean =>
+  head.cluster === earlier.cluster && head.since === earlier.since;
 
 /** All live rows in (after, upTo], and maybe some rows that later rows replace. */
 interface Rows {
@@ -80,7 +70,7 @@ export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
 function fieldsOf(part: Part): readonly unknown[] {
   switch (part.kind) {
     case "head":
-      return [mark, backupVersion, part.cluster, part.since, part.recoveryTerm].concat(part.until ?? []);
+      return [mark, backupVersion, part.cluster, part.since];
     case "rows":
       return ["rows", part.after, part.upTo, part.entries.map(fromEntry)];
     case "archived":
@@ -145,7 +135,7 @@ export class Position {
   /** Whether this head continues the present group of the earlier backup, if that has the group. */
   continuesEarlier(head: Head): boolean {
     const earlier = this.#earlierGroup;
-    return earlier === undefined || continues(head, earlier.head, earlier.end.slots.until);
+    return earlier === undefined || continues(head, earlier.head);
   }
 
   /** Goes past the next part. */
@@ -213,16 +203,10 @@ export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   }
 }
 
-function toHead([version, cluster, since, recoveryTerm, until]: readonly unknown[]): Head {
+function toHead([version, cluster, since]: readonly unknown[]): Head {
   if (toNatural(version) > backupVersion)
     throw new BackupError("newer", "A newer version of Timberline wrote it: use that one.");
-  const counts = { since: toNatural(since), recoveryTerm: toNatural(recoveryTerm) };
-  return {
-    kind: "head",
-    cluster: toText(cluster),
-    ...counts,
-    ...(until !== undefined && { until: toNatural(until) }),
-  };
+  return { kind: "head", cluster: toText(cluster), since: toNatural(since) };
 }
 
 function toRows([after, upTo, rows]: readonly unknown[]): Rows {

@@ -10,7 +10,7 @@ import { context } from "./commands/context.ts";
 import { dev, init } from "./commands/dev.ts";
 import { groups } from "./commands/groups.ts";
 import { logs } from "./commands/logs.ts";
-import { members, recover, transfer } from "./commands/members.ts";
+import { members, transfer } from "./commands/members.ts";
 import { read, tail } from "./commands/read.ts";
 import { snapshot } from "./commands/snapshot.ts";
 import { doctor, status } from "./commands/status.ts";
@@ -38,7 +38,6 @@ const sections = {
     groups,
     members,
     transfer,
-    recover,
     backup,
     restore,
     tenants,

@@ -71,10 +71,9 @@ export interface GroupSplit {
   readonly into: string;
   /**
    * `copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the group
-   * deletes its copies of the other group's logs. `in-doubt`: a forced recovery has interrupted the split, or all new nodes have lost their
-   * storage.
+   * deletes its copies of the other group's logs.
    */
-  readonly step: "copying" | "founding" | "clearing" | "in-doubt";
+  readonly step: "copying" | "founding" | "clearing";
   /** The time since the split's last step, ms. */
   readonly stepMs: number;
   /** The nodes of the new group that the leader waits for. */
@@ -175,8 +174,6 @@ export interface ClusterConfiguration {
   readonly leaving: readonly number[];
   /** How many voters may fail while the others continue to serve. */
   readonly faultTolerance: number;
-  /** The members that a recovery gave up, and when, ms since the epoch. The next change sets it to null. */
-  readonly forced: { readonly lost: readonly number[]; readonly at: number } | null;
 }
 
 /** A limit that the Cloudflare account has reached. */

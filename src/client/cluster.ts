@@ -32,12 +32,6 @@ export interface Leadership {
   readonly term: number;
 }
 
-/** What is left after a recovery. */
-export interface Recovered {
-  /** The survivor is the only voter. It has kept the entries before `index`. */
-  readonly configuration: ClusterConfiguration;
-}
-
 /** A split that has begun. */
 export interface SplitPlanned {
   /** The id of the new group. */
@@ -136,28 +130,6 @@ export class Cluster {
   }
 
   /**
-   * Makes the only survivor of a lost majority continue alone. **This loses all records that the survivor does not have.** The
-   * other members stop permanently if they come back. Read "When a majority is lost" in docs/guides/incidents.md first.
-   * @param survivor the member's number
-   * @param options `lost`: all other members; and `acceptDataLoss: true`. A node that is not a member any more also needs
-   *   `acceptUnknownSplits: true`. If it has missed a split, it then removes the new group's records from the archive.
-   * @example await cluster.recover(1, { lost: [2, 3], acceptDataLoss: true });
-   */
-  recover(
-    survivor: number,
-    options: InGroup & {
-      readonly lost: readonly number[];
-      readonly acceptDataLoss: true;
-      readonly acceptUnknownSplits?: boolean | undefined;
-    },
-  ): Promise<Recovered> {
-    const { lost, acceptDataLoss, acceptUnknownSplits, group, signal } = options;
-    const json = { lost, accept_data_loss: acceptDataLoss, accept_unknown_splits: acceptUnknownSplits };
-    const path = `cluster/members/${survivor}/recover`;
-    return this.#connection.ask("POST", path, { query: { group }, json, signal });
-  }
-
-  /**
    * Begins to move about half of a group's logs to a new group, while the cluster serves. The split goes on by itself, and the
    * status shows it as `split`. **Groups never join again.** The problem `split-refused` says what is in the way.
    * @example const { into } = await cluster.split();
@@ -167,20 +139,14 @@ export class Cluster {
   }
 
   /**
-   * Cancels a split while its step is `copying` or `in-doubt`. Later it throws the problem `split-refused`.
+   * Cancels a split while its step is `copying`. Later it throws the problem `split-refused`.
    * @param into the id of the new group
-   * @param options `group`: the group that splits. `acceptDataLoss`: a split in doubt needs it, because **all that the new group has
-   * acknowledged is lost**.
+   * @param options `group`: the group that splits.
    * @example await cluster.cancelSplit("8");
    */
-  async cancelSplit(
-    into: string,
-    options: InGroup & { readonly acceptDataLoss?: boolean } = {},
-  ): Promise<void> {
-    const { group = "0", acceptDataLoss = false, signal } = options;
+  async cancelSplit(into: string, { group = "0", signal }: InGroup = {}): Promise<void> {
     const path = `${this.#splits(group)}/${encodeURIComponent(into)}`;
-    const query = { accept_data_loss: String(acceptDataLoss) };
-    await this.#connection.ask("DELETE", path, { query, signal, isRepeatable: true });
+    await this.#connection.ask("DELETE", path, { signal, isRepeatable: true });
   }
 
   #splits(group: string): string {

@@ -101,7 +101,6 @@ interface Facts {
   "fork-too-deep": { readonly depthMax: number };
   "members-change-under-way": Configured;
   "stale-configuration": Configured;
-  "recovery-members-differ": Configured;
   "cluster-size": { readonly membersMax: number };
   /** `currentHolder` is the worker that has the wake. */
   "already-claimed": { readonly currentHolder: string | null; readonly generation: number };

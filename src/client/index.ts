@@ -11,7 +11,6 @@ export type {
   Limits,
   MembersChange,
   MembersChanged,
-  Recovered,
   SplitPlanned,
   Tenant,
 } from "./cluster.ts";

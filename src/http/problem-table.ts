@@ -82,7 +82,7 @@ export const logProblems = {
     status: 409,
     title: "The name belongs to another group",
     description:
-      "Only in a cluster with several groups, or during its first split. A fork lives in the group of its source, and a name stays in the group of its first log, even after a deletion. A fork that was refused can also have used the name, or a log that a forced recovery has lost. Choose a name that was never used, or the name of the source with `~` and an ending. Nothing was written.",
+      "Only in a cluster with several groups. A fork lives in the group of its source, and a name stays in the group of its first log, even after a deletion. A fork that was refused can also have used the name. Choose a name that was never used, or the name of the source with `~` and an ending. Nothing was written.",
   },
   moved: {
     status: 421,
@@ -186,36 +186,6 @@ export const clusterProblems = {
     title: "Another change of the members is under way",
     description:
       "There is one change at a time, and `configuration` shows its progress. It continues by itself: ask again when the cluster's status says `stable`. Removing learners that do not catch up ends their change. No member was changed.",
-  },
-  "recovery-has-leader": {
-    status: 409,
-    title: "The node has a leader",
-    description:
-      "The node leads, or has heard from a leader within an election timeout. So the majority is not lost, or it is too early to tell. A node that has just started or woken also waits an election timeout before it considers its leader lost. See the cluster's status. If no node leads, ask again after an election timeout. Nothing happened.",
-  },
-  "recovery-members-differ": {
-    status: 409,
-    title: "`lost` does not name the other members",
-    description:
-      "`lost` must name exactly the other members of `configuration`, which is in force at the node: also outgoing ones, learners, and members that work. Check each of them before you give it up. Nothing happened.",
-  },
-  "recovery-half-snapshot": {
-    status: 409,
-    title: "The node holds half of a snapshot",
-    description:
-      "Its leader was lost while it sent the snapshot, and half of a snapshot can't be read. Use another survivor. Nothing happened.",
-  },
-  "recovery-misses-split": {
-    status: 409,
-    title: "The node does not know a split of its group",
-    description:
-      "The group has split, and the node's log ends before that, or gives the new group up. Alone, it would take the new group's logs for its own, and remove their records from the archive. Use another survivor. If there is none, restore a backup into a new cluster. Nothing happened.",
-  },
-  "recovery-not-member": {
-    status: 409,
-    title: "The node is not a member",
-    description:
-      "The node was removed or given up, or it is new and has not caught up. So its group may have split without its knowledge. Use a member. If none is left, and you are sure that the node has missed no split, add `accept_unknown_splits`. Nothing happened.",
   },
   "stale-configuration": {
     status: 412,

@@ -36,8 +36,8 @@ export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog"
 
 interface LockedOptions extends Omit<ClusterOptions, "data"> {
   /**
-   * Called repeatedly while there is no leader. With this callback the start never gives up, because someone may have to recover
-   * the cluster.
+   * Called repeatedly while there is no leader. With this callback the start never gives up, because someone may have to salvage
+   * the records.
    */
   readonly onLate?: (url: string) => void;
 }

@@ -1,7 +1,7 @@
 import { crc32c } from "../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
 import { entryBase, type Subject } from "./decision.ts";
-import { allSlots, hasSlot, slotOfLife } from "./slot.ts";
+import { allSlots, hasSlot } from "./slot.ts";
 import { isExpired, isRule } from "./state.ts";
 import { type Span, seek } from "./sweep.ts";
 import { type ArchiveEntry, type ArchiveRule, type LogId, toSeq, type Volume } from "./types.ts";
@@ -62,42 +62,25 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
  * - An object's name has the term of its volume's entry. No entry of an older term can commit after the entry at `index`.
  * - No new volume begins before `nextToArchive`, which never goes back.
  *
- * Once the group has former nodes, an orphan stays until its records are trimmed. Such a node may hold its entry, and a forced recovery
- * there commits that entry. A recovered group also leaves older objects of logs that it does not know: it may have missed a split.
- *
- * An object of a newer term is left alone: its entry may still come. Or a forced recovery gave this cluster up, and the
- * object belongs to the survivor, whose terms are all newer. All groups of a cluster share their archive, so an object outside of
- * the group's `slots` is left alone too. A group that splits off after `index` has only newer terms. For `known`, see `firstNeeded`.
+ * An object of a newer term is left alone: its entry may still come. All groups of a cluster share their archive, so an
+ * object outside of the group's `slots` is left alone too. A group that splits off after `index` has only newer terms. For
+ * `known`, see `firstNeeded`.
  */
 export function isObsolete(
   name: string,
   view: LogView,
-  { index, term, hasFormerNodes, recoveryTerm }: Moment,
+  { index, term }: { readonly index: Index; readonly term: Term },
   known?: Map<LogId, number>,
   slots = allSlots,
 ): boolean {
   const named = parseName(name);
   if (named === null || named.log > index || named.term > term || !hasSlot(slots, named.slot)) return false;
   const { log, from, until } = named;
-  if (named.term < recoveryTerm) {
-    const life = view.lifeOf(log);
-    if (life === null || slotOfLife(life) !== named.slot) return false;
-  }
   if (until <= firstNeeded(log, view, known)) return true;
-  if (hasFormerNodes) return false;
   const [volume] = view.volumes(log, from, 1);
   if (volume !== undefined && nameOf(log, volume) === name) return false;
   const life = presentLife(log, view);
   return named.term < term || life === null || from < nextToArchive(life, view);
-}
-
-/** A committed entry that all members hold, and the group's past. */
-interface Moment {
-  readonly index: Index;
-  readonly term: Term;
-  /** Its configuration has changed, or it was split off. */
-  readonly hasFormerNodes: boolean;
-  readonly recoveryTerm: Term;
 }
 
 /** The fields in the name of a volume's object. */

@@ -20,7 +20,7 @@ import {
 } from "./decision.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
-import { everywhere, type Home, holds, movedTo, slotOfLife, slotToKeep, slotToStore } from "./slot.ts";
+import { everywhere, type Home, holds, movedTo, slotOfLife, slotToStore } from "./slot.ts";
 import { isExpired, isIncomplete, isOver, plainState } from "./state.ts";
 import {
   type Command,
@@ -85,24 +85,13 @@ function decideAtOnce(command: Command, view: LogView, times: Times, home: Home)
   const life = view.life(command.name);
   const slot = movedTo(command.name, life, view, home.slots);
   if (slot !== null) return refuse({ reason: "moved", slot });
-  if (command.kind === "create")
-    return inSameHalf(decideCreate(command, life, view, times, home), life, home);
-  if (command.kind === "restore") return inSameHalf(decideRestore(command, view, now, home), life, home);
+  if (command.kind === "create") return decideCreate(command, life, view, times, home);
+  if (command.kind === "restore") return decideRestore(command, view, now, home);
   if (life === null) return refuse({ reason: "log-not-found" });
   const subject = { life, tail: view.tail(life.id), view, now };
   if (life.deleted) return refuse(absence(subject));
   if (!isExpired(life.state, subject.tail, now)) return decideOn(command, subject);
   return command.kind === "renew" ? expire(subject) : refuse(absence(subject));
-}
-
-/** Keeps a name in its half from the plan of a split on, as it is kept in its group afterwards. A fork can't leave its source. */
-function inSameHalf(decision: Decision, newest: Life | null, home: Home): Decision {
-  if (decision.kind !== "propose" || decision.entry.kind !== "create") return decision;
-  const { entry } = decision;
-  const slot = slotToKeep(newest, slotOfLife(entry), home);
-  if (slot === null) return decision;
-  if (entry.state.fork !== null) return refuse({ reason: "name-taken" });
-  return { ...decision, entry: { ...entry, state: { ...entry.state, slot } } };
 }
 
 function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, subject: Subject): Decision {

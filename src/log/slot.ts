@@ -69,8 +69,6 @@ export interface Home {
   readonly slots: Slots;
   /** The slot by which the request has found the group, if that is not the slot of its log's name. */
   readonly slot?: number | undefined;
-  /** The first slot of the new group, while a split is open. */
-  readonly cut?: number | undefined;
 }
 
 /** The home of all logs of a cluster with one group. */
@@ -79,16 +77,6 @@ export const everywhere: Home = { slots: allSlots };
 /** What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another group. */
 export function slotToStore(name: string, { slots, slot }: Home): Pick<Life["state"], "slot"> {
   return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
-}
-
-/**
- * The slot that a name must keep, if a new log at `slot` would take it to the other half of an open split; else null. `newest` is the
- * name's last life. A forced recovery may lose the new log in the old group only, and then each half would have a log of that name.
- */
-export function slotToKeep(newest: Life | null, slot: number, home: Home): number | null {
-  const kept = newest === null ? home.slot : slotOfLife(newest);
-  if (kept === undefined || home.cut === undefined) return null;
-  return kept < home.cut === slot < home.cut ? null : kept;
 }
 
 /** The id of the group that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000 gives `8`. */

@@ -9,12 +9,10 @@ import type { Document } from "./view.ts";
  * - `planned`: the nodes of the new group copy the old group's rows.
  * - `split`: from this entry on, the slots belong to the new group.
  * - `released`: the new group needs no more rows of the old one.
- * - `cleared`: this group has deleted the logs of the other one. Each of the two groups writes this step for itself: the old one once
- *   all its members hold `released`, and the new one after that. From then on the split can't be cancelled.
- * - `abandoned`: an operator has given the new group up. The split is cancelled once all members hold this step.
- * - `cancelled`: the old group keeps the slots, and the new group's name is not used again. If the new group runs, it copies this step.
+ * - `cleared`: this group has deleted the logs of the other one. Each of the two groups writes this step for itself.
+ * - `cancelled`: in place of `split`. The old group keeps the slots, and the new group's name is not used again.
  */
-export type Step = "planned" | "split" | "released" | "cleared" | "abandoned" | "cancelled";
+export type Step = "planned" | "split" | "released" | "cleared" | "cancelled";
 
 /** What a Worker must know of a split, to find the new group. */
 export interface Cut {
@@ -22,30 +20,12 @@ export interface Cut {
   readonly at: number;
   /** The regions of its nodes 1, 2 … */
   readonly regions: readonly string[];
-  /** The group does not exist after all. */
-  readonly isCancelled?: true;
-  /** As in `Split`. Absent: 0. */
-  readonly recoveryTerm?: number;
 }
-
-/**
- * Whether `cut` says that a split is cancelled. A forced recovery can lose a plan with its cancellation, and the survivor then plans
- * the same slot again. The lost nodes still report their cancellation, but it is not about that later split.
- */
-export const cancels = (cut: Cut, { at, recoveryTerm = 0 }: Cut): boolean =>
-  cut.isCancelled === true && cut.at === at && (cut.recoveryTerm ?? 0) >= recoveryTerm;
 
 /** A split, as far as a node's log has its steps, committed or not. */
 export interface Split extends Cut {
-  /** The old group's last forced recovery at the time of the plan: see `Configuration`. */
-  readonly recoveryTerm: number;
   /** The old group's voters at the time of the plan. Node 1 of the new group copies the first one, and so on. */
   readonly voters: readonly NodeId[];
-  /** The old group, and the nodes by which the new group can find it: its first nodes, and its voters at the time of the plan. */
-  readonly origin: {
-    readonly group: string;
-    readonly nodes: readonly { readonly id: NodeId; readonly region: string }[];
-  };
   /** The first leader of the new group. Null before the step `split`. */
   readonly leader: NodeId | null;
   /** The index of each step. `NEVER`: the log does not have it. */
@@ -64,11 +44,8 @@ export const STEP_PREFIX = "g#";
 export const stepKey = (at: number, step: Step): string => `${STEP_PREFIX}${at}:${step}`;
 
 /** The value of the step `planned`. */
-export function encodePlan(plan: Pick<Split, "regions" | "recoveryTerm" | "voters" | "origin">): Uint8Array {
-  const { regions, recoveryTerm, voters, origin } = plan;
-  const nodes = origin.nodes.map(({ id, region }) => [id, region]);
-  return pack([regions, recoveryTerm, voters, origin.group, nodes]);
-}
+export const encodePlan = ({ regions, voters }: Pick<Split, "regions" | "voters">): Uint8Array =>
+  pack([regions, voters]);
 
 /** The value of a later step. Only `split` names a leader. */
 export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
@@ -89,21 +66,10 @@ export function splitsIn(documents: readonly Document[]): readonly Split[] {
   return [...splits.values()];
 }
 
-function planOf(at: number, [regions, recoveryTerm, voters, group, known]: readonly unknown[]): Split {
-  const steps = {
-    planned: NEVER,
-    split: NEVER,
-    released: NEVER,
-    cleared: NEVER,
-    abandoned: NEVER,
-    cancelled: NEVER,
-  };
-  const plan = { at, regions: toList(regions).map(toText), recoveryTerm: toNatural(recoveryTerm) };
-  const nodes = toList(known)
-    .map((node) => toList(node))
-    .map(([id, region]) => ({ id: toNatural(id), region: toText(region) }));
-  const origin = { group: toText(group), nodes };
-  return { ...plan, voters: toList(voters).map(toNatural), origin, leader: null, steps, timestamp: 0 };
+function planOf(at: number, [regions, voters]: readonly unknown[]): Split {
+  const steps = { planned: NEVER, split: NEVER, released: NEVER, cleared: NEVER, cancelled: NEVER };
+  const plan = { at, regions: toList(regions).map(toText), voters: toList(voters).map(toNatural) };
+  return { ...plan, leader: null, steps, timestamp: 0 };
 }
 
 /** Whether the data of an entry is a step. Only documents are decoded, because every written entry is checked. */

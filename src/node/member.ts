@@ -19,7 +19,6 @@ import { PartCache } from "./archive/part-cache.ts";
 import { Reclaimer } from "./archive/reclaimer.ts";
 import { BriefWake } from "./brief-wake.ts";
 import { Compaction } from "./chores/compaction.ts";
-import { Dismissal } from "./chores/dismissal.ts";
 import { type Notes, parseNotes } from "./chores/notes.ts";
 import { Notifier } from "./chores/notifier.ts";
 import { Placement, rankIn } from "./chores/placement.ts";
@@ -81,7 +80,6 @@ export class Member {
   readonly #archiving: readonly [Archiver, Reclaimer] | readonly [];
   readonly #scrubber: Scrubber;
   readonly #notifier: Notifier;
-  readonly #dismissal: Dismissal;
   readonly #briefWake: BriefWake;
   #inputs: Input[] = [];
   /** The output of the current cycle. */
@@ -139,7 +137,6 @@ export class Member {
     this.#sweeper = new Sweeper(node, notes);
     this.#archiving = this.#openArchive(node, options, notes);
     this.#notifier = new Notifier(node, notes);
-    this.#dismissal = new Dismissal(node, notes);
     this.#briefWake = new BriefWake(raft, host, options.heartbeatMs, () => this.armAlarm());
     this.counters = new NodeCounters(() => host.now());
     // A node that starts asleep knows its leader already.
@@ -219,16 +216,6 @@ export class Member {
     this.#enter(() => this.raft.unreachable(peer));
   }
 
-  /** Stops this node for good, if a forced recovery in `recoveryTerm` has given it up. Calls `done` once that is written. */
-  dismiss(recoveryTerm: number, done: () => void): void {
-    this.#enter(() => {
-      serveJoining(this.#parts);
-      this.raft.dismiss(recoveryTerm, this.now());
-      this.#take(null);
-      done();
-    });
-  }
-
   /** Serves a request. Returns a function that gives the request up, for when its caller is gone. */
   request(
     asked: MemberRequest,
@@ -238,8 +225,8 @@ export class Member {
   ): () => void {
     const request = withConsistency(asked, this.raft.state);
     const measured = this.counters.arrived(request, give);
-    // A removed node can't serve reads. It can only continue alone.
-    const isOut = this.replica.isOut && request.kind !== "recover";
+    // A removed node learns of no more commits, so it can't serve reads.
+    const { isOut } = this.replica;
     const refusal = isOut ? "not-leader" : this.#load.refusal(request, this.#waiting.unconfirmed);
     if (refusal !== null) {
       // If nothing else arrives, only this call can notice that the alarm was lost.
@@ -317,7 +304,6 @@ export class Member {
   /** Does the chores: at each alarm, and at a leader once more before its cluster sleeps. */
   #doChores(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
-    this.#dismissal.review();
     // The other chores would take all logs for those of another group.
     if (this.splits.isDamaged) return;
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
@@ -360,8 +346,7 @@ export class Member {
     const dueAt = isOverdue ? this.now() + options.heartbeatMs : this.raft.wakeAt();
     // No sweep runs while a step is damaged, so its time would stay in the past too.
     const sweepAt = this.splits.isDamaged ? null : this.#sweeper.reviewAt;
-    for (const at of [dueAt, sweepAt, this.#dismissal.reviewAt])
-      if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
+    for (const at of [dueAt, sweepAt]) if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
   }
 
   #enter(input: Input): void {
@@ -489,7 +474,6 @@ export class Member {
       this.#storageLimit,
       this.#parts.quotas,
       this.#notifier,
-      this.#dismissal,
       this.growth,
     ];
     return { ...persist, notes: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };

@@ -1,7 +1,5 @@
 import {
   type Configuration,
-  type ConfigurationMark,
-  compareMarks,
   type Identity,
   isMember,
   isSameIdentity,
@@ -12,17 +10,10 @@ import {
 } from "../raft/configuration.ts";
 import { newestFormat } from "../raft/format.ts";
 import type { Message } from "../raft/messages.ts";
-import { committedConfiguration, lowestMark } from "../raft/state.ts";
-import type { NodeId } from "../raft/types.ts";
+import { committedConfiguration, lowestConfigurationIndex } from "../raft/state.ts";
+import type { Index, NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
-import type {
-  Answer,
-  DismissRequest,
-  FoundAnswer,
-  FoundRequest,
-  Offspring,
-  Request,
-} from "../transport/protocol.ts";
+import type { Answer, FoundAnswer, FoundRequest, Offspring, Request } from "../transport/protocol.ts";
 import type { MemberMeasures, PeerStatus, Status } from "../transport/status.ts";
 import { Founding } from "./groups/founding.ts";
 import type { Host } from "./host.ts";
@@ -87,29 +78,14 @@ export class Node {
   /**
    * The members to ask, if their configuration is newer than the caller's; else null. A configuration that is never committed
    * does no harm: it also names the voters of the previous configuration, unless a committed joint configuration has already
-   * removed them. And its mark hides no later one.
+   * removed them. And its index hides no later one.
    */
-  membersAfter(known: ConfigurationMark): Members | null {
-    const successors = this.#successors;
-    if (successors !== null) return compareMarks(markOfMembers(successors), known) > 0 ? successors : null;
+  membersAfter(knownIndex: Index): Members | null {
     const state = this.#member?.raft.state;
     if (state === undefined) return null;
-    const { configuration } = state;
-    const { recoveryTerm, index: configurationIndex } = lowestMark(state);
-    if (compareMarks({ recoveryTerm, index: configurationIndex }, known) <= 0) return null;
-    return { members: votersIn(configuration), configurationIndex, recoveryTerm };
-  }
-
-  /** The members of the group that has given this node up. Null: it has named none, or this node was recovered since. */
-  get #successors(): Members | null {
-    const successors = this.#boot?.successors;
-    return successors && this.#isSucceededBy(successors) ? successors : null;
-  }
-
-  /** Whether a recovered group has taken this node's place for good. A sign was never its member, whatever recovery it knows. */
-  #isSucceededBy({ recoveryTerm }: Members): boolean {
-    const own = this.configuration?.recoveryTerm ?? 0;
-    return recoveryTerm > own || (recoveryTerm === own && this.#boot !== null && isSign(this.#boot.identity));
+    const configurationIndex = lowestConfigurationIndex(state);
+    if (configurationIndex <= knownIndex) return null;
+    return { members: votersIn(state.configuration), configurationIndex };
   }
 
   /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another identity already. */
@@ -157,19 +133,11 @@ export class Node {
     mayHandOn: boolean,
     answer: (answer: Answer) => void,
   ): () => void {
-    if (
-      request.kind === "query" &&
-      request.query.kind === "pull" &&
-      this.#member !== null &&
-      this.#successors === null
-    ) {
+    if (request.kind === "query" && request.query.kind === "pull" && this.#member !== null) {
       const voters = votersIn(this.#member.raft.state.configuration);
       return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
     }
     if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
-    else if (request.kind === "dismiss") this.#dismiss(request, answer);
-    else if (this.#isSuperseded(request)) answer({ ...notLeader, voters: this.#successors?.members ?? [] });
-    else if (request.kind === "recover" && this.#boot && isSign(this.#boot.identity)) answer(notLeader);
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
     else if (this.#founding === null) answer(noSuchCluster);
     else {
@@ -183,67 +151,17 @@ export class Node {
     return () => {};
   }
 
-  /**
-   * Whether a request is for the group that has given this node up. Only a later recovery is not. The answer names no splits,
-   * because that group may have ended them in another way.
-   */
-  #isSuperseded(request: Request): boolean {
-    const successors = this.#successors;
-    if (successors === null) return false;
-    return request.kind !== "recover" || (request.sentAt ?? this.#host.now()) <= successors.recoveryTerm;
-  }
-
-  /** Stops a node that was given up. One that is only prepared starts for that, because a late message could start it too. */
-  #dismiss({ successors }: DismissRequest, answer: (answer: Answer) => void): void {
-    this.start();
-    const member = this.#member;
-    if (member !== null)
-      member.dismiss(successors.recoveryTerm, () => {
-        this.#noteSuccessors(successors);
-        answer({ kind: "dismissed", nextId: member.raft.state.configuration.nextId });
-      });
-    // A node that still pulls may be born later.
-    else if (this.#founding?.state === "pulling") answer(notLeader);
-    else {
-      // This node never takes part. But it may be the only one of its group that Workers and the old group can reach.
-      this.#noteSuccessors(successors);
-      answer(noSuchCluster);
-    }
-  }
-
-  #noteSuccessors(successors: Members): void {
-    const known = this.#successors;
-    const isNews = known === null || compareMarks(markOfMembers(successors), markOfMembers(known)) > 0;
-    if (this.#boot === null || !isNews || !this.#isSucceededBy(successors)) return;
-    this.#host.storage.setSuccessors(successors);
-    this.#boot = { ...this.#boot, successors };
-  }
-
   /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not born again. */
   #found(request: FoundRequest, waitMs: number, answer: (answer: FoundAnswer) => void): void {
     const report = (): void => {
       const { state = "born", upTo = 0 } = this.#founding ?? {};
       const member = this.#member;
-      const born = member && {
-        members: membersOf(committedConfiguration(member.raft.state)),
-        // With a damaged step, the node can't tell its own group's entries from those that it was born with.
-        hasCommitted: !member.splits.isDamaged && member.raft.state.commitIndex > member.splits.bornAt,
-        cuts: member.splits.cuts,
-      };
-      const members = this.#successors?.members.map(({ id }) => id);
-      answer({ kind: "found", state, upTo, ...born, ...(members && { members }) });
+      const born = member && { members: membersOf(committedConfiguration(member.raft.state)) };
+      answer({ kind: "found", state, upTo, ...born });
     };
-    // Signs and added members are set up without an origin. A survivor's plan may also be one that was never committed: between two
-    // recoveries, the old group commits only one plan for a slot, and that is the plan of a node that was born.
-    const own = this.#boot?.identity.origin;
-    const isOfGroup =
-      this.#member !== null &&
-      (own === undefined || own.recoveryTerm === request.identity.origin?.recoveryTerm);
     const isWiped = this.#boot === null && request.isSplit;
-    // An old instance of this object does not know that a newer one was set up.
-    if (isWiped) this.#host.storage.assertCurrent();
-    // A node of another plan has no rows of this one. It may have lost them, and then have got a late call of that plan.
-    if (isWiped || (!isOfGroup && !this.prepare(request.identity)))
+    // Signs and added members have another identity than the one in the call. They name the members too.
+    if (isWiped || (this.#member === null && !this.prepare(request.identity)))
       answer({ kind: "found", state: "absent", upTo: 0 });
     else if (this.#founding === null) report();
     else this.#founding.called(request, waitMs, report);
@@ -278,20 +196,12 @@ export class Node {
   /** Null for a node that belongs to no cluster. */
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
-    const successors = this.#successors;
-    const hasGivenUp = this.#founding !== null && this.#founding.state !== "pulling";
-    if (status === null || (successors === null && !hasGivenUp)) return status;
-    return { ...status, ...(successors && { successors }), ...(hasGivenUp && { isRemoved: true }) };
+    return status && this.#founding?.state === "given-up" ? { ...status, isRemoved: true } : status;
   }
 }
 
 const notLeader: Answer = { kind: "failure", reason: "not-leader", leader: null };
 const noSuchCluster: Answer = { kind: "failure", reason: "no-such-cluster", leader: null };
-
-const markOfMembers = ({ recoveryTerm, configurationIndex: index }: Members): ConfigurationMark => ({
-  recoveryTerm,
-  index,
-});
 
 /**
  * Whether a node was removed, has lost its storage, and was set up again only to name the members (`leaveSigns`). It has forgotten its
@@ -315,9 +225,7 @@ function serveIn(
   const answer = (given: Answer): void =>
     give(splits.all.length === 0 ? given : { cuts: splits.cuts, ...given });
   const refusal = splits.refusal(request, splits.committedTo);
-  // A removed node may never hear that a split was cancelled.
-  if (refusal !== "moved" || member.replica.isOut)
-    return member.request(request, timeoutMs, mayHandOn, answer);
+  if (refusal !== "moved") return member.request(request, timeoutMs, mayHandOn, answer);
   answer({ kind: "failure", reason: refusal, leader: null });
   return () => {};
 }
@@ -355,10 +263,10 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   const overload = member?.growth.overload ?? null;
   const isRemoved = state?.isRemoved === true;
   if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
-  const { cuts, plans } = member.splits;
+  const { cuts } = member.splits;
   const split = member.splitter.status;
   const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
-  return { ...status, cuts, plans, ...rare };
+  return { ...status, cuts, ...rare };
 }
 
 /** Only a leader knows the state of its peers. */

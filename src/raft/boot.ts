@@ -41,7 +41,6 @@ export function boot(init: RaftInit, now: number): State {
     role: { name: "follower" },
     leader: null,
     leaderHeardAt: Number.NEGATIVE_INFINITY,
-    listensSince: now,
     electionDeadline: 0,
     isRemoved: hardState.isRemoved === true,
     sleepMark: null,

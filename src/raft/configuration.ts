@@ -18,20 +18,8 @@ export interface Configuration {
   readonly regions: Readonly<Record<NodeId, string>>;
   /** Greater than the number of any past or present member: numbers are never reused. */
   readonly nextId: NodeId;
-  /** The term of the last forced recovery (see `forceRecovery`), or 0. A higher term means a later recovery. */
-  readonly recoveryTerm: number;
-  /** Set if a forced recovery made this configuration. It says which members were given up. */
-  readonly forced: ForcedRecovery | null;
   /** The newest format that later entries may have. When the leader raised it, all members understood the new format. */
   readonly format: number;
-}
-
-/** The record that a forced recovery leaves in the log. */
-export interface ForcedRecovery {
-  /** Members that were given up. */
-  readonly lost: readonly NodeId[];
-  /** The wall clock of the node that recovered, ms since the epoch. */
-  readonly timestamp: number;
 }
 
 /** The configuration that a cluster begins with: nodes 1, 2 … in the given regions. */
@@ -43,33 +31,8 @@ export function initialConfiguration(regions: readonly string[]): Configuration 
     leaving: [],
     regions: Object.fromEntries(regions.map((region, at) => [at + 1, region])),
     nextId: regions.length + 1,
-    recoveryTerm: 0,
-    forced: null,
     format: firstFormat,
   };
-}
-
-/** A mark identifies one configuration of a cluster. */
-export interface ConfigurationMark {
-  readonly recoveryTerm: number;
-  readonly index: Index;
-}
-
-/** The mark of the configuration in force, from a node's state or from its status. */
-export const markOf = ({
-  configuration,
-  configurationIndex: index,
-}: {
-  readonly configuration: Configuration;
-  readonly configurationIndex: Index;
-}): ConfigurationMark => ({ recoveryTerm: configuration.recoveryTerm, index });
-
-/**
- * Positive if `a` is newer than `b`. A survivor's log may be shorter than the logs that were given up, so indexes can't
- * be compared across a forced recovery.
- */
-export function compareMarks(a: ConfigurationMark, b: ConfigurationMark): number {
-  return a.recoveryTerm - b.recoveryTerm || a.index - b.index;
 }
 
 /** All nodes that receive the log. */
@@ -147,9 +110,8 @@ export interface Identity {
 export interface Origin {
   /** The name of the old group. */
   readonly group: string;
-  /** The index of the plan in that group's log, and the group's `recoveryTerm` then. */
+  /** The index of the plan in that group's log. */
   readonly index: Index;
-  readonly recoveryTerm: number;
   /** The members to pull rows from. The first is the one that this node copies. */
   readonly members: readonly { readonly id: NodeId; readonly region: string }[];
 }
@@ -159,8 +121,6 @@ export interface Members {
   readonly members: readonly { readonly id: NodeId; readonly region: string }[];
   /** The index of their configuration. The newest configuration counts. */
   readonly configurationIndex: Index;
-  /** See `compareMarks`. */
-  readonly recoveryTerm: number;
 }
 
 /** Node `id` of a new cluster whose nodes 1, 2 … live in `regions`. */
@@ -184,8 +144,7 @@ export type Phase = "prepared" | "started";
 
 /**
  * Whether two identities name the same node. A node that joins later may be prepared again with a newer configuration, and is
- * still the same node. This does not hold across a forced recovery: the nodes that were given up may have set up a node with
- * the same number.
+ * still the same node.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
   const key = ({ cluster, groups = 1, id, region, regions, configuration, origin }: Identity): string =>
@@ -196,8 +155,7 @@ export function isSameIdentity(a: Identity, b: Identity): boolean {
       region,
       regions,
       configuration.voters.includes(id),
-      configuration.recoveryTerm,
-      origin && [origin.group, origin.index, origin.recoveryTerm],
+      origin && [origin.group, origin.index],
     ]);
   return key(a) === key(b);
 }

@@ -1,13 +1,6 @@
 import { isVoter, votersOf } from "./configuration.ts";
 import { becomeLeader, quorumHeardAt } from "./leader.ts";
-import type {
-  PreVote,
-  PreVoteResponse,
-  Removed,
-  RequestVote,
-  RequestVoteResponse,
-  TimeoutNow,
-} from "./messages.ts";
+import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse, TimeoutNow } from "./messages.ts";
 import { electionResult } from "./progress.ts";
 import { wake } from "./sleep.ts";
 import {
@@ -47,11 +40,10 @@ export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: numbe
 
 /**
  * A removal is final, so even a late `Removed` is true. Only a leader that is awake ignores the message, because it may be
- * completing its own removal. But that leader stops too if a newer `recoveryTerm` proves that it was given up.
+ * completing its own removal.
  */
-export function onRemoved(state: State, { recoveryTerm }: Pick<Removed, "recoveryTerm">, now: number): void {
-  const wasGivenUp = recoveryTerm > state.configuration.recoveryTerm;
-  if (state.role.name === "leader" && state.sleepMark === null && !wasGivenUp) return;
+export function onRemoved(state: State, now: number): void {
+  if (state.role.name === "leader" && state.sleepMark === null) return;
   wake(state, now);
   state.isRemoved = true;
   state.effects.hardStateChanged = true;
@@ -80,14 +72,13 @@ function becomeCandidate(state: State, now: number, why: "pre-votes-won" | "lead
   ask(state, { type: "RequestVote", term, lastIndex, lastTerm, isTransfer });
 }
 
-type Known = "from" | "to" | "configurationIndex" | "recoveryTerm";
+type Known = "from" | "to" | "configurationIndex";
 type Question = Omit<PreVote, Known> | Omit<RequestVote, Known>;
 
 function ask(state: State, question: Question): void {
   const { id: from, configuration, configurationIndex, effects } = state;
-  const { recoveryTerm } = configuration;
   for (const to of votersOf(configuration)) {
-    if (to !== from) effects.messages.push({ ...question, from, to, configurationIndex, recoveryTerm });
+    if (to !== from) effects.messages.push({ ...question, from, to, configurationIndex });
   }
 }
 

@@ -6,18 +6,9 @@ import {
   isVoter,
   membersOf,
 } from "./configuration.ts";
-import { hasLiveLeader } from "./election.ts";
 import { appendEntry, catchUpsOf } from "./leader.ts";
 import { createProgress, reachedByMajority } from "./progress.ts";
-import {
-  becomeFollower,
-  enterTerm,
-  hasHalfSnapshot,
-  type Leader,
-  resetElectionDeadline,
-  type State,
-  takeRole,
-} from "./state.ts";
+import { becomeFollower, type Leader, type State } from "./state.ts";
 import type { Index, NodeId } from "./types.ts";
 
 /** One change of the members. All of it takes effect at once, when the added nodes have caught up. */
@@ -103,7 +94,6 @@ function changed(before: Configuration, { add, remove }: MembersChange): Configu
   const ids = add.map(({ id }) => id);
   return {
     ...before,
-    forced: null,
     learners: ids,
     leaving: remove,
     regions: { ...before.regions, ...Object.fromEntries(add.map(({ id, region }) => [id, region])) },
@@ -114,11 +104,11 @@ function changed(before: Configuration, { add, remove }: MembersChange): Configu
 function withoutLearners(before: Configuration, remove: readonly NodeId[]): Configuration {
   const learners = before.learners.filter((id) => !remove.includes(id));
   const leaving = learners.length === 0 ? [] : before.leaving;
-  return pruned({ ...before, learners, leaving, forced: null });
+  return pruned({ ...before, learners, leaving });
 }
 
 function jointOf(before: Configuration, voters: readonly NodeId[]): Configuration {
-  return { ...before, voters, outgoing: before.voters, learners: [], leaving: [], forced: null };
+  return { ...before, voters, outgoing: before.voters, learners: [], leaving: [] };
 }
 
 /** Drops the regions of nodes that are no longer members. */
@@ -213,63 +203,4 @@ function nameSuccessor(state: State, leader: Leader): void {
   const { configuration, lastIndex, id: from, currentTerm: term, effects } = state;
   const to = configuration.voters.find((voter) => leader.peers.get(voter)?.matchIndex === lastIndex);
   if (to !== undefined) effects.messages.push({ type: "TimeoutNow", from, to, term, lastIndex });
-}
-
-/** Why a forced recovery is refused. Nothing happened. */
-export type RecoveryRefusal =
-  /** A leader was heard a moment ago, or this node has not listened long enough to rule that out. */
-  | "has-leader"
-  /** The request must name exactly the other members of the configuration in force: all of them are given up. */
-  | "other-members"
-  /** This node has half of a snapshot, so its logs can't be read yet. Another survivor must do it. */
-  | "half-snapshot";
-
-/**
- * The least that the term jumps, in case the clock is behind the term. The lost members can't have held this many elections
- * without this node.
- */
-const termLeap = 1_000;
-
-/**
- * Makes this node the only voter, after a quorum was lost permanently. Committed entries that this node lacks are lost, and
- * its uncommitted entries will be committed. This is not part of Raft: if the nodes that were given up come back, they are a
- * second cluster of the same name until this node tells them that they were removed. The log keeps a record of the recovery.
- *
- * The lost members may go through terms that this node never hears of. So this node's next term is `sentAt`, ms since the
- * epoch: a number that elections never reach. Then no entry and no volume of this cluster has a term that the lost members use.
- * If two survivors both recover, the one that was asked later wins, however late the other request arrives.
- * So even a node that was given up can recover, if the survivor is lost too.
- */
-export function forceRecovery(
-  state: State,
-  lost: readonly NodeId[],
-  { timestamp, sentAt }: { readonly timestamp: number; readonly sentAt: number },
-  now: number,
-): Index | RecoveryRefusal {
-  const listenedMs = now - Math.max(state.listensSince, state.leaderHeardAt);
-  if (hasLiveLeader(state, now) || listenedMs < state.options.electionTimeoutMs) return "has-leader";
-  const others = membersOf(state.configuration).filter((id) => id !== state.id);
-  const isExact = lost.length === others.length && others.every((id) => lost.includes(id));
-  if (!isExact) return "other-members";
-  if (hasHalfSnapshot(state)) return "half-snapshot";
-  state.isRemoved = false;
-  enterTerm(state, Math.max(sentAt, state.currentTerm + termLeap), state.id, "forced-recovery");
-  resetElectionDeadline(state, now);
-  state.leader = null;
-  takeRole(state, { name: "candidate", votes: new Map() }, "forced-recovery");
-  return appendEntry(state, "configuration", encodeConfiguration(alone(state, lost, timestamp)));
-}
-
-function alone(
-  { configuration, id, currentTerm }: State,
-  lost: readonly NodeId[],
-  timestamp: number,
-): Configuration {
-  return {
-    ...configuration,
-    ...{ voters: [id], outgoing: [], learners: [], leaving: [] },
-    regions: { [id]: configuration.regions[id] ?? "" },
-    recoveryTerm: currentTerm,
-    forced: { lost, timestamp },
-  };
 }

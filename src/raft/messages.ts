@@ -29,8 +29,6 @@ interface Envelope {
 interface Question extends Envelope {
   /** The index of the sender's configuration. If the receiver does not know the sender, its own configuration may be older. */
   readonly configurationIndex: Index;
-  /** The recovery term of the same configuration: see `compareMarks`. */
-  readonly recoveryTerm: number;
 }
 
 /** "Would you vote for me?" Raises no term (thesis §9.6). */
@@ -140,8 +138,6 @@ export interface TimeoutNow extends Envelope {
  */
 export interface Removed extends Envelope {
   readonly type: "Removed";
-  /** The recovery term of the sender's committed configuration. A receiver with a lower one was given up. */
-  readonly recoveryTerm: Term;
 }
 
 /** A kind's position in this list is part of checksums, messages and backups: add only at the end. */

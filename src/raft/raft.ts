@@ -1,15 +1,13 @@
 import { onOwnLogDurable } from "./answers.ts";
 import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
-import { campaign, canLead, onOwnVoteDurable, onRemoved } from "./election.ts";
+import { campaign, canLead, onOwnVoteDurable } from "./election.ts";
 import { firstFormat } from "./format.ts";
 import { appendCommand, appendNoop, quorumHeardAt } from "./leader.ts";
 import {
   appendConfiguration,
   type ChangeRefusal,
-  forceRecovery,
   type MembersChange,
   nextConfiguration,
-  type RecoveryRefusal,
   raiseFormat,
 } from "./membership.ts";
 import type { Message } from "./messages.ts";
@@ -127,27 +125,6 @@ export class Raft {
     const next = nextConfiguration(state, state.role, change, now);
     if (typeof next === "string") return next;
     return { index: appendConfiguration(state, state.role, next, now), term: state.currentTerm };
-  }
-
-  /** Only for the loss of a quorum: see `forceRecovery`. `timestamp` and `sentAt` are ms since the epoch. */
-  recover(
-    lost: readonly NodeId[],
-    timestamp: number,
-    now: number,
-    sentAt = timestamp,
-  ): Proposed | RecoveryRefusal {
-    this.#expectTaken();
-    this.#expectAwake();
-    const index = forceRecovery(this.#state, lost, { timestamp, sentAt }, now);
-    return typeof index === "string" ? index : { index, term: this.#state.currentTerm };
-  }
-
-  /** Stops this node for good, if a forced recovery in `recoveryTerm` has given it up. */
-  dismiss(recoveryTerm: Term, now: number): void {
-    const state = this.#state;
-    this.#expectTaken();
-    if (recoveryTerm > state.configuration.recoveryTerm && !state.isRemoved)
-      onRemoved(state, { recoveryTerm }, now);
   }
 
   /** Does what is due: starts an election, steps down if no majority was heard, ends a late transfer, probes absent peers. */

@@ -1,5 +1,5 @@
 import { onAccepted, onInstallSnapshotResponse, onRejected } from "./answers.ts";
-import { compareMarks, isMember, markOf } from "./configuration.ts";
+import { isMember } from "./configuration.ts";
 import {
   hasLiveLeader,
   onPreVote,
@@ -27,7 +27,7 @@ import {
   becomeFollower,
   committedConfiguration,
   lastIndexWithTermAtMost,
-  lowestMark,
+  lowestConfigurationIndex,
   resetElectionDeadline,
   type State,
   termAt,
@@ -42,7 +42,7 @@ type OfTerm = Exclude<Message, Removed>;
  */
 export function receive(state: State, message: Message, now: number): void {
   if (message.type === "Removed") {
-    onRemoved(state, message, now);
+    onRemoved(state, now);
     return;
   }
   if (state.role.name === "leader") markPresent(state, state.role, message.from, now);
@@ -145,18 +145,16 @@ export function isHeard(state: State, message: Message): boolean {
   if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);
   const isLeaders = message.type === "AppendEntries" || message.type === "InstallSnapshot";
   const isLeaving = isLeaders && configurationIndex > base.index;
-  const { recoveryTerm, configurationIndex: index } = message;
+  const { configurationIndex: index } = message;
   const committed = committedConfiguration(state);
   const isUnknown = message.from >= committed.nextId;
   // A removed sender may have an uncommitted configuration with any index, but its number is never used again.
-  const isRemoved =
-    !isUnknown && !isMember(committed, message.from) && recoveryTerm <= committed.recoveryTerm;
+  const isRemoved = !isUnknown && !isMember(committed, message.from);
   if (isRemoved && !isLeaders) return false;
   // The sender may have been added by a change that replaces this node's uncommitted one.
   const mayBeAdded = isUnknown && configurationIndex > state.commitIndex;
-  if (mayBeAdded && compareMarks({ recoveryTerm, index }, lowestMark(state)) > 0) return true;
-  const newer = compareMarks({ recoveryTerm, index }, markOf(state));
-  return newer > 0 || (isLeaving && newer === 0);
+  if (mayBeAdded && index > lowestConfigurationIndex(state)) return true;
+  return index > configurationIndex || (isLeaving && index === configurationIndex);
 }
 
 function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): boolean {
@@ -165,7 +163,7 @@ function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): bo
 
 /**
  * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks for votes, or acts
- * as the leader of an older term. A node that a forced recovery gave up gets it for any request. Nothing else changes here.
+ * as the leader of an older term. Nothing else changes here.
  */
 export function dismissStranger(state: State, message: Message): void {
   if (!("configurationIndex" in message)) return;
@@ -173,11 +171,9 @@ export function dismissStranger(state: State, message: Message): void {
   const asksForVotes = message.type === "PreVote" || message.type === "RequestVote";
   if (asksForVotes) traceVote(state, message, "no-member");
   const committed = committedConfiguration(state);
-  const { recoveryTerm, nextId } = committed;
-  const wasGivenUp = message.recoveryTerm < recoveryTerm;
-  const wasRemoved = (asksForVotes || message.term < state.currentTerm) && to < nextId;
-  if (isMember(committed, to) || !(wasGivenUp || wasRemoved)) return;
-  state.effects.messages.push({ type: "Removed", from: state.id, to, term: 0, recoveryTerm });
+  const wasRemoved = (asksForVotes || message.term < state.currentTerm) && to < committed.nextId;
+  if (isMember(committed, to) || !wasRemoved) return;
+  state.effects.messages.push({ type: "Removed", from: state.id, to, term: 0 });
 }
 
 interface Soundness {

@@ -95,7 +95,7 @@ function send(
   const prevIndex = progress.mode === "snapshot" ? state.snapshot.index : toIndex(progress.nextIndex - 1);
   const prevTerm = termAt(state, prevIndex);
   invariant(prevTerm !== null, `the log has no entry ${prevIndex}`);
-  const { id: from, currentTerm: term, commitIndex, configurationIndex, configuration } = state;
+  const { id: from, currentTerm: term, commitIndex, configurationIndex } = state;
   const { round } = leader.reads;
   state.effects.messages.push({
     type: "AppendEntries",
@@ -103,7 +103,6 @@ function send(
     to,
     term,
     configurationIndex,
-    recoveryTerm: configuration.recoveryTerm,
     prevIndex,
     prevTerm,
     entries,

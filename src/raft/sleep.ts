@@ -153,7 +153,6 @@ export function wake(state: State, now: number): void {
   if (state.sleepMark === null) return;
   state.sleepMark = null;
   state.effects.sleepChanged = true;
-  state.listensSince = now;
   const { role } = state;
   if (role.name !== "leader") {
     resetElectionDeadline(state, now);

@@ -69,7 +69,7 @@ export function sendSegment(state: State, to: NodeId, progress: Progress, countM
   const segment = {
     type: "InstallSnapshot",
     ...{ from: state.id, to, term: state.currentTerm },
-    ...{ configurationIndex: state.configurationIndex, recoveryTerm: state.configuration.recoveryTerm },
+    configurationIndex: state.configurationIndex,
     ...{ prevIndex: toIndex(nextIndex - 1), lastIndex, lastTerm, snapshotIndex, entries },
   } as const;
   effects.messages.push({ ...segment, checksum: segmentChecksum(segment) });

@@ -1,10 +1,4 @@
-import {
-  assertReadable,
-  type Configuration,
-  type ConfigurationMark,
-  decodeConfiguration,
-  markOf,
-} from "./configuration.ts";
+import { assertReadable, type Configuration, decodeConfiguration } from "./configuration.ts";
 import type { Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import type { ConfirmedRead, SnapshotWrite } from "./ready.ts";
@@ -48,8 +42,6 @@ export interface State {
   leader: NodeId | null;
   /** When `leader` was last heard, ms. */
   leaderHeardAt: number;
-  /** Since when this node could have heard a leader: since it started or woke, ms. */
-  listensSince: number;
   /** When this node campaigns, unless it hears a leader first, ms. */
   electionDeadline: number;
   /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
@@ -220,14 +212,14 @@ export function committedConfiguration(state: State): Configuration {
 }
 
 /**
- * The lowest mark that the configuration in force, or any that replaces it, can have. The index of an uncommitted one proves nothing:
+ * The lowest index that the configuration in force, or any that replaces it, can have. The index of an uncommitted one proves nothing:
  * another leader may have committed several newer ones at lower indexes.
  */
-export function lowestMark(state: State): ConfigurationMark {
+export function lowestConfigurationIndex(state: State): Index {
   const { configurationIndex, commitIndex, base } = state;
-  if (configurationIndex <= Math.max(commitIndex, base.index)) return markOf(state);
+  if (configurationIndex <= Math.max(commitIndex, base.index)) return configurationIndex;
   const before = configurationAt(state, toIndex(configurationIndex - 1));
-  return { ...markOf(state), index: toIndex(before.index + 1) };
+  return toIndex(before.index + 1);
 }
 
 function configurationAt({ log, base }: State, upTo: Index): PlacedConfiguration {

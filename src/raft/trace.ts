@@ -15,7 +15,7 @@ export type VoteRefusal =
   | "no-member";
 
 /** Why a node enters a term. */
-export type TermReason = "newer-term-seen" | "candidacy" | "forced-recovery";
+export type TermReason = "newer-term-seen" | "candidacy";
 
 /** Why a node takes another role. */
 export type RoleReason =
@@ -24,7 +24,6 @@ export type RoleReason =
   | "leadership-handed-over"
   | "votes-won"
   | "resumed"
-  | "forced-recovery"
   | "election-lost"
   | "leader-heard"
   | "newer-term-seen"

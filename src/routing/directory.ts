@@ -11,7 +11,6 @@ import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, clusterOf, inIdentity, mainCluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import { statusOf } from "./survey.ts";
-import type { Roster } from "./targets.ts";
 import type { Call } from "./world.ts";
 
 const pageRecordsMax = 1_000;
@@ -52,20 +51,16 @@ export const unlisted = { version: 0, eraseAt: null, isErased: false, nodes: 0 }
  */
 export class Directory {
   readonly #router: Router;
-  readonly #roster: Roster;
   readonly #known = new Map<string, Listed>();
   /** How much of the catalogue was read into `#known`. */
   #next = 0;
-  /** The last forced recovery of `main` when that was read. A later one may have lost the newest entries. */
-  #recoveryTerm = 0;
   /** When the next request without a token may read the catalogue, ms since the epoch. */
   #openAt = 0;
   /** The variable `JURISDICTION`, as this isolate has used it so far. */
   #jurisdiction: string | undefined;
 
-  constructor(router: Router, roster: Roster) {
+  constructor(router: Router) {
     this.#router = router;
-    this.#roster = roster;
   }
 
   /** The cluster with this name. Throws the problems `cluster-not-found`, `cluster-deleted` and `misconfigured`. */
@@ -168,14 +163,7 @@ export class Directory {
 
   async #refresh(call: Call): Promise<void> {
     for (let complete = false; !complete; ) {
-      const readAfter = this.#recoveryTerm;
       const page = await this.#read(call);
-      const { recoveryTerm } = this.#roster.mark(mainCluster(call.env));
-      if (recoveryTerm !== this.#recoveryTerm) {
-        this.#known.clear();
-        [this.#next, this.#recoveryTerm] = [0, recoveryTerm];
-      }
-      if (recoveryTerm !== readAfter) continue;
       if (page === null) return;
       // Of two requests that refresh at once, the later one may have read less.
       for (const listed of listedIn(page))

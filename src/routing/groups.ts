@@ -1,4 +1,4 @@
-import { nullIfProblem, Problem } from "../http/problem.ts";
+import { Problem } from "../http/problem.ts";
 import { ALIASES_LOG, systemLogs } from "../log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../log/outcome.ts";
 import { aliasCommand, clusterNameOf, firstSlotOf, groupsMax, slotOf, slotOfLife } from "../log/slot.ts";
@@ -6,7 +6,7 @@ import { createCommand, sourceOf } from "../log/state.ts";
 import type { Command } from "../log/types.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
-import type { Answer, Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../transport/protocol.ts";
+import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../transport/protocol.ts";
 import { canRepeat, isGroupLost } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
@@ -33,9 +33,6 @@ const aliasesMax = 10_000;
 
 /** The most times that a request is sent on. Each group can name a split that the isolate did not know, and an alias. */
 const hopsMax = 2 * groupsMax + 1;
-
-/** How long a failed request may go on to find out whether its group still exists, ms. */
-const originMs = 1_000;
 
 /**
  * Sends the requests about a log to the Raft group that holds it (decision 24). That is the group with the slot of the log's name,
@@ -75,10 +72,7 @@ export class Groups {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
     const send = (at: Call, { group }: Holder) => this.#router.command(at, group, command);
-    const isCreation = command.kind === "create" || command.kind === "restore";
-    const circle = refused(isCreation ? "name-taken" : "log-not-found");
-    const follow = () => this.#follow(call, cluster, command.name, send, () => circle, canRepeat(command));
-    return isCreation ? this.#renewAlias(call, cluster, command.name).then(follow) : follow();
+    return this.#follow(call, cluster, command.name, send, canRepeat(command));
   }
 
   /** Asks a node of the log's group. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
@@ -93,8 +87,7 @@ export class Groups {
       asked = holder;
       return this.#router.query(at, holder.group, build);
     };
-    const inCircle = (last: QueryAnswer): QueryAnswer => ({ ...last, result: { kind: "log-not-found" } });
-    const answer = await this.#follow<QueryAnswer>(call, cluster, name, send, inCircle);
+    const answer = await this.#follow<QueryAnswer>(call, cluster, name, send);
     const { kind }: QueryResult = answer.result;
     if (kind === "log-not-found" && this.#mayLackAlias(cluster, build()))
       return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
@@ -106,47 +99,27 @@ export class Groups {
     return consistency === "local" && minIndex > 0 && this.#roster.hasSeveral(cluster);
   }
 
-  /**
-   * Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`.
-   *
-   * After a forced recovery during a split, each half may say that the other one has the name (decision 25). Then no group has a log
-   * of that name, and none can make one. `inCircle` gives the answer for that.
-   */
+  /** Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`. */
   async #follow<A extends Outcome | QueryAnswer>(
     first: Call,
     cluster: Cluster,
     name: string,
     send: (call: Call, holder: Holder) => Promise<A>,
-    inCircle: (last: A) => A,
     isRepeatable = false,
   ): Promise<A> {
     let call = first;
-    const followed = new Set<number>();
-    let isRemembered = true;
     for (let hops = 0; hops < hopsMax; hops += 1) {
       const holder = this.holder(cluster, name);
       const { group, alias } = holder;
-      isRemembered &&= alias !== null;
       try {
         const at = alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } };
         const answer = await send(at, holder);
-        // The name's own group is asked next. A forced recovery may have lost the alias there, and the name may have a new log.
-        if (isRemembered && findsNoLog(answer)) {
-          this.#aliases.delete(keyOf(cluster, name));
-          followed.clear();
-          continue;
-        }
         const slot = aliasIn(answer);
         if (slot === null) return answer;
-        if (followed.has(slot)) return inCircle(answer);
-        followed.add(slot);
         this.learn(cluster, name, slot);
       } catch (error) {
-        // The alias may be forgotten meanwhile. Then the same way begins again, which is no circle.
-        followed.clear();
         // The group that refused has named its splits. A new isolate also learns so how many groups there are.
         if (isProblem(error, "moved")) continue;
-        await this.askOrigin(call, group, error);
         if (this.holder(cluster, name).group.name === group.name) throw error;
         // The witness of a lost first group has told how many groups there are.
         if (isGroupLost(error)) continue;
@@ -156,19 +129,6 @@ export class Groups {
       }
     }
     throw new Error(`no group has answered for ${name} after ${hopsMax} calls`);
-  }
-
-  /**
-   * Asks the group from which a group was split off, if `error` says that it is silent. After a forced recovery the split may be cancelled, and only that group
-   * can tell. The next request then goes to the right group.
-   */
-  async askOrigin(call: Call, group: Cluster, error: unknown): Promise<void> {
-    const isSilent = isProblem(error, "no-leader") || isProblem(error, "outcome-unknown");
-    if (!isSilent || !group.isSplitOff) return;
-    const origin = this.#groupAt(group, firstSlotOf(group.name) - 1);
-    const request = requestOf({ kind: "ends", names: [] }, "local");
-    const later = { ...call, deadline: call.deadline + originMs };
-    await this.#router.query(later, origin, () => request).catch(nullIfProblem);
   }
 
   /**
@@ -187,10 +147,8 @@ export class Groups {
       asked = group;
       return this.#router.command(at, group, command);
     };
-    // A fork always asks the group of its name, so that it writes an alias again that a forced recovery has lost.
-    this.#aliases.delete(keyOf(cluster, name));
     for (let known: readonly Cluster[] | null = null, slot = 0; ; ) {
-      const outcome = await this.#follow(call, cluster, name, send, () => refused("name-taken"), true);
+      const outcome = await this.#follow(call, cluster, name, send, true);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#roster.hasSeveral(cluster))
         return outcome;
       // If the groups are still the same after an attempt, no split has come between the name and its source.
@@ -226,17 +184,6 @@ export class Groups {
     }
   }
 
-  /**
-   * Makes sure that the group of a name still has the alias that this isolate remembers. A forced recovery may have lost it, and no
-   * other isolate would find a new log behind it. The isolate then forgets the alias, so that the group says where the name is.
-   */
-  async #renewAlias(call: Call, cluster: Cluster, name: string): Promise<void> {
-    const { alias } = this.holder(cluster, name);
-    if (alias === null) return;
-    await this.#writeAlias(call, cluster, name, alias);
-    this.#aliases.delete(keyOf(cluster, name));
-  }
-
   #groupAt(cluster: Cluster, slot: number): Cluster {
     return groupAt(this.#roster.groups(cluster) ?? [], slot);
   }
@@ -251,7 +198,7 @@ const requestOf = <Q extends Query>(query: Q, consistency: QueryRequest["consist
   minIndex: toIndex(0),
 });
 
-const refused = (reason: "log-not-found" | "name-taken" | "source-gone" | "source-not-found"): Refused => ({
+const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Refused => ({
   kind: "refused",
   refusal: { reason },
 });
@@ -267,13 +214,6 @@ const isProblem = (error: unknown, kind: Problem["kind"]): boolean =>
   error instanceof Problem && error.kind === kind;
 
 const refusalIn = (outcome: Outcome): Refusal | null => (isRefused(outcome) ? outcome.refusal : null);
-
-/** Whether an answer says that there is no such log, or that it is deleted. */
-export function findsNoLog(answer: Outcome | Answer): boolean {
-  const reason =
-    answer.kind === "result" ? answer.result.kind : answer.kind === "refused" && answer.refusal.reason;
-  return reason === "log-not-found" || reason === "log-gone";
-}
 
 /** The slot of an alias, if the answer names one. */
 function aliasIn(answer: Outcome | QueryAnswer): number | null {

@@ -41,7 +41,7 @@ export interface Wish {
 
 /** A page in the cache. */
 export interface KeptPage extends FoundPage {
-  /** Pages with the same `life` agree on each record. It changes with a deletion, a restore, a split and a forced recovery. */
+  /** Pages with the same `life` agree on each record. It changes with a deletion, a restore and a split. */
   readonly life: string;
   /** Whether it is kept for `SETTLED_S`. Then its records may be gone by now. */
   readonly isSettled: boolean;
@@ -99,7 +99,7 @@ export async function answerWish(
 
 /** Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits meaningless. */
 async function read(wish: Wish, c: Context<AppEnv>, api: Api, openBell: OpenBell): Promise<KeptPage> {
-  const { world, directory, groups, roster } = api;
+  const { world, directory } = api;
   const { log, from, tenant, endsAt = 0 } = wish;
   const onlyPublic = tenant === STRANGERS;
   c.set("tenant", tenant);
@@ -109,16 +109,9 @@ async function read(wish: Wish, c: Context<AppEnv>, api: Api, openBell: OpenBell
     : directory.resolve(call, wish.cluster));
   const options = { ...wish, ...newest, timeout_ms: TIMEOUT_MS, onlyPublic };
   const reader = new PageReader(c, { api, call, cluster }, log, options, openBell);
-  const historyOf = (group: typeof cluster): string => `${group.name} ${roster.mark(group).recoveryTerm}`;
-  const before = historyOf(groups.holder(cluster, log).group);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
-  const history = historyOf(reader.group);
-  // If this isolate learned of a recovery during the read, the page may be from before it or after it.
-  const isOfOneHistory = history === before;
-  const life = `${history} ${page.log} ${page.state.changedAt.life}`;
-  // This isolate may still ask nodes that were given up. Their page must not stay under the key of the newer history.
-  const isAsWished = (wish.life ?? life) === life;
-  return { page, index, life, isSettled: isOfOneHistory && isAsWished && isFinal(from, page) };
+  const life = `${reader.group.name} ${page.log} ${page.state.changedAt.life}`;
+  return { page, index, life, isSettled: (wish.life ?? life) === life && isFinal(from, page) };
 }
 
 /** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */

@@ -11,13 +11,11 @@ import type {
   CommandRequest,
   CommandsRequest,
   Failure,
-  MembersAnswer,
   MembersRequest,
   NodeAddress,
   Query,
   QueryAnswer,
   QueryRequest,
-  RecoverRefused,
   Request,
   SplitRequest,
   TransferRequest,
@@ -65,18 +63,6 @@ export class Router {
     const timeoutMs = Math.min(wakeMs, call.deadline - this.#world.now());
     if (timeoutMs > 0)
       await this.#ask(call, cluster, { node, mayHandOn: false }, { kind: "read-index" }, timeoutMs);
-  }
-
-  /** Asks exactly this node to continue alone, and asks only once, because the node may have done it even if no answer comes. */
-  async recover(
-    call: Call,
-    cluster: Cluster,
-    node: NodeAddress,
-    lost: readonly NodeId[],
-  ): Promise<MembersAnswer | RecoverRefused | Failure> {
-    const timeoutMs = Math.max(0, call.deadline - this.#world.now());
-    const target = { node, mayHandOn: false };
-    return this.#ask(call, cluster, target, { kind: "recover", lost, sentAt: this.#world.now() }, timeoutMs);
   }
 
   /**
@@ -157,7 +143,7 @@ export class Router {
     }
   }
 
-  /** Whether a request must first look for other members. The known ones may be lost for good, and then they name no successors. */
+  /** Whether a request must first look for other members. The known ones may be former members that lead nowhere. */
   #takeSurvey(cluster: Cluster): boolean {
     return this.#silent.takeSurvey(this.#roster.present(cluster), this.#world.now());
   }
@@ -223,10 +209,9 @@ export class Router {
   }
 
   #learnFrom(cluster: Cluster, { configuration, configurationIndex: index, commitIndex }: Status): void {
-    // The index of an uncommitted configuration proves nothing: see `lowestMark`.
+    // The index of an uncommitted configuration proves nothing: see `lowestConfigurationIndex`.
     const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
-    const { recoveryTerm } = configuration;
-    this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex, recoveryTerm });
+    this.#roster.learn(cluster, { members: votersIn(configuration), configurationIndex });
   }
 
   /**
@@ -239,8 +224,7 @@ export class Router {
     request: R,
     timeoutMs: number,
   ): Promise<AnswerOf<R>> {
-    const { index: knownIndex, recoveryTerm: knownRecoveryTerm } = this.#roster.mark(cluster);
-    const options = { timeoutMs, mayHandOn, knownIndex, knownRecoveryTerm };
+    const options = { timeoutMs, mayHandOn, knownIndex: this.#roster.configurationIndex(cluster) };
     this.#silent.asked(node, this.#world.now());
     try {
       const { answer, members, groups } = await call.nodes.ask(
@@ -253,9 +237,7 @@ export class Router {
       const { cuts }: Answer = answer;
       if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
         this.#roster.learnGroups(cluster, groups ?? 1, cuts);
-      // A node that lags may not know yet that a split was cancelled. Then another node must answer.
-      const leavesOut = answer.kind === "failure" ? answer.reason === "moved" : isAboutAllLogs(request);
-      return leavesOut && this.#roster.isOutdated(cluster, cuts) ? behind : answer;
+      return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
       this.#silent.missed(node, this.#world.now());
@@ -314,8 +296,6 @@ function mayRepeat(request: LeaderRequest): boolean {
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }
 
-const isAboutAllLogs = (request: Request): boolean => request.kind === "query" && !("name" in request.query);
-
 const isLocal = (request: Request): boolean => request.kind === "query" && request.consistency === "local";
 
 /** Whether any node that answers can serve a read. A node that lacks `minIndex` asks the leader. */
@@ -342,4 +322,3 @@ const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
 ]);
 
 const lost: Failure = { kind: "failure", reason: "outcome-unknown", leader: null };
-const behind: Failure = { kind: "failure", reason: "not-leader", leader: null };

@@ -1,7 +1,7 @@
 import { within } from "../http/body.ts";
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf } from "../log/slot.ts";
-import { type Configuration, compareMarks, isMember, markOf, membersOf } from "../raft/configuration.ts";
+import { type Configuration, isMember, membersOf } from "../raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { AccountLimit } from "../transport/account-limit.ts";
 import type { Witnessed } from "../transport/calls.ts";
@@ -57,9 +57,7 @@ export async function survey(
     found.set(member.id, answer);
     if (typeof answer === "string") return;
     heard?.(answer);
-    const { cluster } = member;
-    const successors = answer.successors?.members.map((successor) => ({ cluster, ...successor })) ?? [];
-    await askAll([...addressesOf(cluster, answer.configuration), ...successors], waitMs);
+    await askAll(addressesOf(member.cluster, answer.configuration), waitMs);
   };
   const asked = askAll(members, timeoutMs);
   await Promise.all([asked, others?.(askAll, asked, found)]);
@@ -68,7 +66,7 @@ export async function survey(
   const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
   const leader = statuses.find(({ role, currentTerm }) => role === "leader" && currentTerm === term) ?? null;
   const valid = statuses.filter((one) => !statuses.some((other) => overtakes(other, one)));
-  const newest = leader ?? valid.toSorted((a, b) => compareMarks(markOf(b), markOf(a)))[0];
+  const newest = leader ?? valid.toSorted((a, b) => b.configurationIndex - a.configurationIndex)[0];
   const { configuration = null, configurationIndex = toIndex(0) } = newest ?? {};
   return { found, errors, limit, statuses, leader, configuration, configurationIndex };
 }
@@ -83,10 +81,7 @@ function overtakes(node: Status, stale: Status): boolean {
   if (isCommitted(stale)) return false;
   const { configuration } = node;
   const { id } = stale.identity;
-  const isOut =
-    id < configuration.nextId &&
-    !isMember(configuration, id) &&
-    configuration.recoveryTerm >= stale.configuration.recoveryTerm;
+  const isOut = id < configuration.nextId && !isMember(configuration, id);
   return node.lastTerm > stale.lastTerm || (isOut && isCommitted(node));
 }
 

@@ -1,8 +1,8 @@
 import { MAIN } from "../http/scope.ts";
 import { clusterNameOf, firstSlotOf, groupNameAt } from "../log/slot.ts";
-import { type Cut, cancels } from "../log/splits.ts";
-import { type ConfigurationMark, compareMarks, type Members } from "../raft/configuration.ts";
-import { toIndex } from "../raft/types.ts";
+import type { Cut } from "../log/splits.ts";
+import type { Members } from "../raft/configuration.ts";
+import { type Index, toIndex } from "../raft/types.ts";
 import type { Failure, NodeAddress } from "../transport/protocol.ts";
 import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
 
@@ -151,25 +151,15 @@ function lastIf(
   return [...nodes.filter((node) => !isSilent(node)), ...nodes.filter(isSilent)];
 }
 
-/** Whether a cut replaces what is known of its slot: it is of a plan after a later recovery, or it cancels the known split. */
-function isNewer(cut: Cut, known: Cut | undefined): boolean {
-  if (known === undefined || (cut.recoveryTerm ?? 0) > (known.recoveryTerm ?? 0)) return true;
-  return !known.isCancelled && cancels(cut, known);
-}
-
 /**
  * The members of clusters, as this isolate last heard from their nodes. Each node, even a removed one, tells the members that it
  * knows to a caller that knows only older members. So a caller that knows any node that ever was a member finds the present
  * members, step by step.
  */
 export class Roster {
-  readonly #newest = new Map<string, { readonly cluster: Cluster; readonly mark: ConfigurationMark }>();
+  readonly #newest = new Map<string, { readonly cluster: Cluster; readonly index: Index }>();
   /** The groups of each cluster in the order of their slots, by the name of any of them. */
   readonly #groups = new Map<string, readonly Cluster[]>();
-  /** The newest that is known of each split, by the name of its group. A node that lags, or was given up, may report something older. */
-  readonly #cuts = new Map<string, Cut>();
-  /** How often a known group has turned out to be cancelled. */
-  cancellations = 0;
 
   /**
    * The known groups of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
@@ -192,36 +182,17 @@ export class Roster {
     return { ...group, groups: this.groups(group)?.[0]?.groups ?? group.groups };
   }
 
-  /** The last recovery before the newest known plan for a slot. */
-  planTerm({ name }: Cluster, at: number): number {
-    return this.#cuts.get(groupNameAt(clusterNameOf(name), at))?.recoveryTerm ?? 0;
-  }
-
-  /** Whether a node still counts a split that was cancelled. */
-  isOutdated({ name }: Cluster, cuts: readonly Cut[] = []): boolean {
-    const first = clusterNameOf(name);
-    return cuts.some(
-      (cut) => !cut.isCancelled && cancels(this.#cuts.get(groupNameAt(first, cut.at)) ?? cut, cut),
-    );
-  }
-
   /** A node reported how many groups its cluster had at the bootstrap, and the splits that it knows. */
   learnGroups(cluster: Cluster, count: number, cuts: readonly Cut[] = []): void {
     if (cuts.length === 0 && this.#groups.has(cluster.name)) return;
     const first = clusterNameOf(cluster.name);
     const known = this.#groups.get(first);
-    const news = cuts.filter((cut) => isNewer(cut, this.#cuts.get(groupNameAt(first, cut.at))));
+    const news = cuts.filter(({ at }) => !this.#groups.has(groupNameAt(first, at)));
     if (known !== undefined && news.length === 0) return;
-    const byName = new Map((known ?? groupsOf(cluster, count)).map((group) => [group.name, group]));
-    for (const cut of news) {
-      const name = groupNameAt(first, cut.at);
-      this.#cuts.set(name, cut);
-      if (!cut.isCancelled) byName.set(name, splitOff({ ...cluster, groups: count }, cut));
-      else if (byName.delete(name)) this.cancellations += 1;
-    }
-    const groups = [...byName.values()].sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
-    const splitOffs = [...this.#cuts.keys()].filter((name) => clusterNameOf(name) === first);
-    for (const name of [...byName.keys(), ...splitOffs]) this.#groups.set(name, groups);
+    const added = news.map((cut) => splitOff({ ...cluster, groups: count }, cut));
+    const groups = [...(known ?? groupsOf(cluster, count)), ...added];
+    groups.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
+    for (const { name } of groups) this.#groups.set(name, groups);
   }
 
   /**
@@ -232,16 +203,15 @@ export class Roster {
     return this.#newest.get(cluster.name)?.cluster ?? cluster;
   }
 
-  /** The mark of the configuration that `present` comes from. */
-  mark({ name }: Cluster): ConfigurationMark {
-    return this.#newest.get(name)?.mark ?? { recoveryTerm: 0, index: toIndex(0) };
+  /** The index of the configuration that `present` comes from. */
+  configurationIndex({ name }: Cluster): Index {
+    return this.#newest.get(name)?.index ?? toIndex(0);
   }
 
   /** A node reported its members. Late reports of older members are ignored. */
-  learn(cluster: Cluster, { members, configurationIndex, recoveryTerm }: Members): void {
-    const mark = { recoveryTerm, index: configurationIndex };
-    if (compareMarks(mark, this.mark(cluster)) <= 0) return;
+  learn(cluster: Cluster, { members, configurationIndex: index }: Members): void {
+    if (index <= this.configurationIndex(cluster)) return;
     const addresses = members.map((member) => ({ cluster: cluster.name, ...member }));
-    this.#newest.set(cluster.name, { cluster: { ...cluster, members: addresses }, mark });
+    this.#newest.set(cluster.name, { cluster: { ...cluster, members: addresses }, index });
   }
 }

@@ -57,7 +57,7 @@ export function createApi(world: World): Api {
     router,
     groups: new Groups(router, roster),
     roster,
-    directory: new Directory(router, roster),
+    directory: new Directory(router),
   };
 }
 
@@ -112,22 +112,19 @@ export function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): P
   const { roster } = at.api;
   const known = (): readonly Cluster[] => roster.groups(at.cluster) ?? [at.cluster];
   return inEach(
-    () => ({ groups: known().map(({ name }) => name), cancellations: roster.cancellations }),
+    () => known().map(({ name }) => name),
     (name) => work({ ...at, cluster: known().find((group) => group.name === name) ?? at.cluster }),
   );
 }
 
-/** As `inEachGroup`, for any keys of groups. `known` gives those that are known so far, and `Roster.cancellations`. */
+/** As `inEachGroup`, for any keys of groups. `known` gives those that are known so far. */
 export async function inEach<Key, T>(
-  known: () => { readonly groups: readonly Key[]; readonly cancellations: number },
+  known: () => readonly Key[],
   work: (group: Key) => Promise<T>,
 ): Promise<readonly T[]> {
   const results = new Map<Key, T>();
-  const before = known().cancellations;
   for (;;) {
-    const { groups, cancellations } = known();
-    // A cancelled split gives its slots back to a group that may have answered without them.
-    if (cancellations !== before) return inEach(known, work);
+    const groups = known();
     const left = groups.filter((group) => !results.has(group));
     if (left.length === 0) return groups.map((group) => results.get(group) as T);
     await Promise.all(left.map(async (group) => results.set(group, await work(group))));

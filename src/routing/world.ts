@@ -64,7 +64,6 @@ export interface AskOptions {
   readonly mayHandOn: boolean;
   /** The configuration whose members the caller knows. If the node knows newer members, its reply names them. */
   readonly knownIndex: Index;
-  readonly knownRecoveryTerm: number;
 }
 
 /** The nodes of all clusters, for the router. Every method throws `TransportError`. */

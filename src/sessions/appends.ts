@@ -60,7 +60,7 @@ export class AppendQueue {
   /** For each log that has a call under way: the appends that wait. */
   readonly #logs = new Map<string, Waiting[]>();
   /**
-   * The logs whose appends got `moved`, the oldest first. Such a log can come back, if its split is cancelled. Its later appends
+   * The logs whose appends got `moved`, the oldest first. A fork can bring such a name to this group. Its later appends
    * must not be stored then, because the client still has to send the refused one again. Checksums stand for the names, which may
    * be long: a wrong `moved` only costs a new session.
    */

@@ -1,7 +1,7 @@
+import type { Outcome } from "../log/outcome.ts";
 import type { TailPosition } from "../node/reading/replica.ts";
 import { toIndex } from "../raft/types.ts";
 import { failureProblem } from "../routing/attempts.ts";
-import { findsNoLog } from "../routing/groups.ts";
 import { assertWithin, type FoundPage } from "../routing/page-reader.ts";
 import { refusalProblem } from "../routing/refusal.ts";
 import { found } from "../routing/visit.ts";
@@ -37,7 +37,7 @@ export function askedFor(node: GroupNode, { tenant, limits, alias }: SocketTerms
     const byName = await node.ask<R>({ ...request, ...carried, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
     const byLife = await node.ask<R>({ ...request, ...carried, slot: node.firstSlot });
-    // Only the group of a name can say that it has no log. Even a deleted fork proves nothing: a recovery may have lost its alias.
+    // Only the group of a name can say that it has no log.
     return findsNoLife(byLife) ? byName : byLife;
   };
   return { now: node.now, pause: node.pause, ask };
@@ -56,6 +56,13 @@ function findsNoLife(answer: Answer): boolean {
     answers.some((one) => findsNoLog(one.kind === "outcome" ? one.outcome : one)) &&
     !answers.some(mayHaveHappened)
   );
+}
+
+/** Whether an answer says that there is no such log, or that it is deleted. */
+function findsNoLog(answer: Outcome | Answer): boolean {
+  const reason =
+    answer.kind === "result" ? answer.result.kind : answer.kind === "refused" && answer.refusal.reason;
+  return reason === "log-not-found" || reason === "log-gone";
 }
 
 /** Whether the command that got this answer may have had an effect. */

@@ -1,6 +1,6 @@
 import type { LogId, Seq } from "../log/types.ts";
 import type { Document, Life, LogView, Tail } from "../log/view.ts";
-import type { Identity, Members, Phase } from "../raft/configuration.ts";
+import type { Identity, Phase } from "../raft/configuration.ts";
 import type { Persist } from "../raft/ready.ts";
 import type { Entry, HardState, Index, LogReader, SleepMark, SnapshotMark, Term } from "../raft/types.ts";
 
@@ -26,8 +26,6 @@ export interface Storage extends LogReader {
   prepare(identity: Identity): void;
   /** From `prepared` to `started`. */
   start(): void;
-  /** Stores `Boot.successors`. */
-  setSuccessors(successors: Members): void;
   /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
   transaction<T>(body: () => T): T;
   /** Writes the hard state, the sleep mark, the truncation, the snapshot and the entries, in that order. */
@@ -91,8 +89,6 @@ export interface Boot {
   readonly sleepMark: SleepMark | null;
   /** The notes that were written with the sleep mark. */
   readonly notes?: string;
-  /** The members of the group that has given this node up, if its leader has named them. */
-  readonly successors?: Members;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
   readonly snapshot: SnapshotMark;

@@ -8,7 +8,6 @@ import { VOLUME } from "./row.ts";
  * - `sleep_…` is the sleep mark; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
  * - Rows up to `judged_index` were judged, and the rows that they made dead are removed.
  * - `removal` has a row once the node knows that it was removed.
- * - `successors` is set once the group that has given the node up has named its members.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
  * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the ballast was dropped.
  */
@@ -29,7 +28,6 @@ const node = `
     sleep_round INTEGER,
     sleep_absent TEXT,
     sleep_notes TEXT,
-    successors TEXT,
     step_sum INTEGER NOT NULL DEFAULT 0
   ) STRICT;
   CREATE TABLE removal (one INTEGER PRIMARY KEY CHECK (one = 1)) STRICT;

@@ -1,4 +1,4 @@
-import type { Identity, Members, Phase } from "../raft/configuration.ts";
+import type { Identity, Phase } from "../raft/configuration.ts";
 import type { HardState, Index, NodeId, SleepMark, SnapshotMark } from "../raft/types.ts";
 import { type Boot, StorageError } from "./contract.ts";
 import { firstRow, type Sql } from "./database.ts";
@@ -15,7 +15,7 @@ export function insertNode(sql: Sql, identity: Identity): void {
 
 export function updateHardState(sql: Sql, { currentTerm, votedFor, isRemoved }: HardState): void {
   sql.exec("UPDATE node SET current_term = ?, voted_for = ?", currentTerm, votedFor);
-  sql.exec(isRemoved ? "INSERT OR IGNORE INTO removal VALUES (1)" : "DELETE FROM removal");
+  if (isRemoved) sql.exec("INSERT OR IGNORE INTO removal VALUES (1)");
 }
 
 export function updateSleep(sql: Sql, sleep: SleepMark | "awake", notes: string | null): void {
@@ -53,10 +53,7 @@ export function readBoot(sql: Sql): Boot {
   const sleepMark = sleepMarkInForce(row, lastIndex);
   checkNeighbours(sql, snapshot, lastIndex - (sleepMark === null ? checkedRows : checkedRowsAsleep));
   const noted = sleepMark !== null && notes !== null && { notes };
-  const named = row.successors !== null && {
-    successors: parseJson<Members>(row.successors, "the list of successors"),
-  };
-  return { identity, phase, hardState, sleepMark, snapshot, ...noted, ...named, lastIndex, lastTerm };
+  return { identity, phase, hardState, sleepMark, snapshot, ...noted, lastIndex, lastTerm };
 }
 
 function impossible(message: string, index: Index | null = null): StorageError {
@@ -74,7 +71,6 @@ interface NodeRow {
   sleep_round: number | null;
   sleep_notes: string | null;
   sleep_absent: string | null;
-  successors: string | null;
   snapshot_index: Index;
   snapshot_term: number;
   readable_index: Index;

@@ -1,7 +1,7 @@
 import { GROUPS_LOG } from "../log/limits.ts";
 import { STEP_PREFIX } from "../log/splits.ts";
 import type { Document } from "../log/view.ts";
-import type { Identity, Members } from "../raft/configuration.ts";
+import type { Identity } from "../raft/configuration.ts";
 import { crc32c } from "../raft/crc32c.ts";
 import { type Persist, voidsMark } from "../raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
@@ -76,10 +76,6 @@ export class SqliteStorage extends SqliteReads implements Storage {
 
   start(): void {
     this.sql.exec("UPDATE node SET phase = 'started'");
-  }
-
-  setSuccessors(successors: Members): void {
-    this.sql.exec("UPDATE node SET successors = ?", JSON.stringify(successors));
   }
 
   transaction<T>(body: () => T): T {

@@ -39,7 +39,6 @@ export class WriteBehind implements Storage {
   readonly size: Storage["size"] = () => this.#current.size();
   readonly prepare: Storage["prepare"] = (...args) => this.#current.prepare(...args);
   readonly start: Storage["start"] = () => this.#current.start();
-  readonly setSuccessors: Storage["setSuccessors"] = (...args) => this.#current.setSuccessors(...args);
   readonly transaction: Storage["transaction"] = (body) => this.#current.transaction(body);
   readonly write: Storage["write"] = (...args) => this.#current.write(...args);
   readonly removeDead: Storage["removeDead"] = (...args) => this.#current.removeDead(...args);

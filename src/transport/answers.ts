@@ -23,8 +23,6 @@ const answerKinds = {
   "read-index": ["read-index"],
   transfer: ["transferring"],
   members: ["members", "members-refused"],
-  recover: ["members", "recover-refused"],
-  dismiss: ["dismissed"],
   split: ["split", "split-refused"],
   found: ["found"],
   query: ["result"],

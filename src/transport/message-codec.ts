@@ -26,14 +26,13 @@ const entries = listOf({ write: fromEntry, read: toEntry });
  * types and of their fields is part of the wire format: add only at the end.
  */
 const layouts: Layouts = {
-  PreVote: { lastIndex: index, lastTerm: number, configurationIndex: index, recoveryTerm: number },
+  PreVote: { lastIndex: index, lastTerm: number, configurationIndex: index },
   PreVoteResponse: { granted: flag },
   RequestVote: {
     lastIndex: index,
     lastTerm: number,
     isTransfer: flag,
     configurationIndex: index,
-    recoveryTerm: number,
   },
   RequestVoteResponse: { granted: flag },
   AppendEntries: {
@@ -44,7 +43,6 @@ const layouts: Layouts = {
     entries,
     configurationIndex: index,
     sleep: flag,
-    recoveryTerm: number,
   },
   AppendEntriesAccepted: {
     round: number,
@@ -70,10 +68,9 @@ const layouts: Layouts = {
     checksum: number,
     configurationIndex: index,
     entries,
-    recoveryTerm: number,
   },
   InstallSnapshotResponse: { prevIndex: index, commitIndex: index },
-  Removed: { recoveryTerm: number },
+  Removed: {},
 };
 
 const types = Object.keys(layouts) as Message["type"][];

@@ -5,7 +5,7 @@ import type { Cut } from "../log/splits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../log/types.ts";
 import type { Document } from "../log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../raft/configuration.ts";
-import type { ChangeRefusal, MembersChange, RecoveryRefusal } from "../raft/membership.ts";
+import type { ChangeRefusal, MembersChange } from "../raft/membership.ts";
 import type { Asker } from "../raft/state.ts";
 import type { Entry, Index, NodeId } from "../raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
@@ -40,8 +40,6 @@ export type Request = Carried &
     | { readonly kind: "read-index"; readonly asker?: Asker }
     | TransferRequest
     | MembersRequest
-    | RecoverRequest
-    | DismissRequest
     | SplitRequest
     | FoundRequest
     | QueryRequest
@@ -85,8 +83,6 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   /** At least one. */
   readonly commands: readonly C[];
   readonly near?: NodeId;
-  /** The commands write lost aliases again. The group takes them also for the slots of an open split, which may come back. */
-  readonly isRepair?: true;
 }
 
 /** Asks the leader to hand over to a peer. Asking twice has the same effect as asking once. */
@@ -101,27 +97,11 @@ export interface MembersRequest {
   readonly change: MembersChange;
 }
 
-/** Makes the receiving node the only voter, after the loss of a quorum. */
-export interface RecoverRequest {
-  readonly kind: "recover";
-  /** All other members, which are given up. */
-  readonly lost: readonly NodeId[];
-  /** When the Worker sent the request, ms since the epoch. Of two recoveries the later one wins. Absent: when it arrives. */
-  readonly sentAt?: number;
-}
-
-/** The leader of a recovered group calls a node that is no member. The node stops for good, unless it knows that recovery or a later one. */
-export interface DismissRequest {
-  readonly kind: "dismiss";
-  /** The committed members, to which the node sends its callers from then on. */
-  readonly successors: Members;
-}
-
 /** Asks the leader to plan a split of its group, or to cancel the split at a slot. */
 export interface SplitRequest {
   readonly kind: "split";
-  /** `acceptsLoss`: cancel the split even if it is in doubt. */
-  readonly cancel?: { readonly at: number; readonly acceptsLoss: boolean };
+  /** The first slot of the new group, to cancel its split. Absent: plan a split. */
+  readonly cancel?: number;
 }
 
 /** The leader of a group that splits calls a node of the new group. The node answers once it has the rows up to `index`. */
@@ -130,9 +110,8 @@ export interface FoundRequest {
   /** A node without an identity takes this one, but only before the step `split`. */
   readonly identity: Identity;
   readonly isSplit: boolean;
-  /** The old group's present members and `recoveryTerm`, and one of its committed entries. */
+  /** The old group's present members, and one of its committed entries. */
   readonly members: Origin["members"];
-  readonly recoveryTerm: number;
   readonly index: Index;
 }
 
@@ -201,8 +180,6 @@ export interface LogsQuery extends Listing {
   readonly contains: string;
   /** Only the newest forks of the log with this name; null: all logs. */
   readonly forksOf: string | null;
-  /** Only logs whose names have a slot of another group. */
-  readonly onlyGuests?: true;
 }
 
 /** The documents of a log, in the order of their keys. */
@@ -260,7 +237,7 @@ export interface UsageQuery {
 interface Mapped {
   /** The committed splits that the node knew when it answered. Absent: none. */
   readonly cuts?: readonly Cut[];
-  /** Only for a pull, or from a node that was given up: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
+  /** Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
   readonly voters?: Origin["members"];
 }
 
@@ -273,9 +250,6 @@ export type Answer = Mapped &
     | { readonly kind: "transferring" }
     | MembersAnswer
     | MembersRefused
-    | RecoverRefused
-    /** The node has stopped, or need not. The members that it knows have numbers below `nextId`. */
-    | { readonly kind: "dismissed"; readonly nextId: NodeId }
     | SplitAnswer
     | FoundAnswer
     | QueryAnswer
@@ -296,21 +270,17 @@ export type SplitRefusal =
   /** A member has been silent for long. A split needs all members. */
   | "members-silent"
   /** There is no split at that slot that can still be cancelled. */
-  | "no-such-split"
-  /** The split is in doubt, and the request does not accept a loss. */
-  | "in-doubt";
+  | "no-such-split";
 
 /** How far a node of a new group is. */
 export interface FoundAnswer {
   readonly kind: "found";
-  /** `given-up`: it was never born, and never will be. `absent`: it has no rows of this plan and won't be born, but it may have been. */
+  /** `given-up`: it will never be born, because its split is over. `absent`: it has lost its storage. */
   readonly state: "pulling" | "born" | "given-up" | "absent";
   /** While it pulls: it has the rows up to this index. */
   readonly upTo: number;
-  /** The members of the recovered group that has given it up. Else, once it is born, those of its committed configuration. */
+  /** Once it is born: the members of its committed configuration. */
   readonly members?: readonly NodeId[];
-  /** Once it is born: whether it knows of a commit in its own group. */
-  readonly hasCommitted?: boolean;
 }
 
 export interface OutcomeAnswer<O extends Outcome = Outcome> {
@@ -331,14 +301,11 @@ interface InForce {
   readonly configurationIndex: Index;
 }
 
-/** The first step of a change is committed, and the others follow by themselves. Or a forced recovery is committed. */
+/** The first step of a change is committed, and the others follow by themselves. */
 export type MembersAnswer = InForce & { readonly kind: "members" };
 
 /** The change is refused. Nothing was written, and the configuration is committed. */
 export type MembersRefused = InForce & { readonly kind: "members-refused"; readonly reason: ChangeRefusal };
-
-/** The node did not make itself the only voter. Nothing was written. */
-export type RecoverRefused = InForce & { readonly kind: "recover-refused"; readonly reason: RecoveryRefusal };
 
 /** A query's result, and the committed index at which it was read. */
 export interface QueryAnswer<R extends QueryResult = QueryResult> {
@@ -470,10 +437,6 @@ export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly leader: NodeId | null;
   /** The split is cancelled or released. Or the node begins too late to be born. */
   readonly isOver: boolean;
-  /** The old group has the step `cleared`, so it can never take the slots back. */
-  readonly isCleared?: true;
-  /** The last forced recovery that the node knows: see `Configuration`. */
-  readonly recoveryTerm: number;
   /** See `pageChecksum` in `node/groups/splits.ts`. It is 0 if the page brings the node no further. */
   readonly checksum: number;
 }

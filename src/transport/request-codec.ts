@@ -22,8 +22,6 @@ export interface NodeCall {
   readonly forwarded: boolean;
   /** The caller routes by the members of this configuration. Null if it does not need to know of newer ones. */
   readonly knownIndex: Index | null;
-  /** The recovery term of that configuration: see `compareMarks`. */
-  readonly knownRecoveryTerm: number;
 }
 
 /** Requests and answers travel as maps, so that a later version can add a field, which this version ignores. */

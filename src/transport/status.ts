@@ -1,5 +1,5 @@
 import type { Cut } from "../log/splits.ts";
-import type { Configuration, Identity, Members, Part, Phase } from "../raft/configuration.ts";
+import type { Configuration, Identity, Part, Phase } from "../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../raft/types.ts";
 
 /**
@@ -34,12 +34,8 @@ export interface Status {
   readonly counters: Counters;
   /** The committed splits that the node knows. Absent: none. */
   readonly cuts?: readonly Cut[];
-  /** All splits in the node's log, at any step, committed or not. Absent: none. */
-  readonly plans?: readonly Plan[];
-  /** A member has told the node that it was removed, or given up. Its own configuration may not show that. Or a new group's node will never be born. */
+  /** A member has told the node that it was removed. Its own configuration may not show that. Or a new group's node will never be born. */
   readonly isRemoved?: true;
-  /** The members of the group that has given this node up, if its leader has named them. */
-  readonly successors?: Members;
   /** Absent: no split is under way. */
   readonly split?: SplitStatus;
   /** Only a leader reports it. Absent: the group is over no mark, or will split. */
@@ -48,27 +44,16 @@ export interface Status {
   readonly measures?: Measures;
 }
 
-/** A split in a node's log. */
-export interface Plan {
-  /** The first slot of the new group. */
-  readonly at: number;
-  /** The last recovery before the plan. After a recovery, a group can plan the same slot again. */
-  readonly recoveryTerm: number;
-  /** The log gives the split up, but that step may never have been committed. A forced recovery at this node would commit it. */
-  readonly isUnsure: boolean;
-}
-
 /** A split that is under way. */
 export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
   /**
    * `copying`: the new group's nodes copy rows, and the old group serves all logs. `founding`: the logs have moved, and not all new
-   * nodes have started. `clearing`: the group deletes its copies of the other group's logs. `in-doubt`: a forced recovery has
-   * interrupted the split, or all new nodes have lost their storage.
+   * nodes have started. `clearing`: the group deletes its copies of the other group's logs.
    */
-  readonly step: "copying" | "founding" | "clearing" | "in-doubt";
+  readonly step: "copying" | "founding" | "clearing";
   /** When the last step was written, ms since the epoch. */
   readonly since: number;
-  /** The nodes of the new group that the leader waits for. In doubt, these are the nodes that don't answer. */
+  /** The nodes of the new group that the leader waits for. */
   readonly waitsFor: readonly NodeId[];
 }
 

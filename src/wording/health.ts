@@ -4,7 +4,7 @@ import type {
   ClusterStatus,
   GroupSummary,
 } from "../client/cluster-status.ts";
-import { doubtText, overloadText, stuckText } from "./splits.ts";
+import { overloadText, stuckText } from "./splits.ts";
 import { count, visible } from "./text.ts";
 
 /** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
@@ -107,7 +107,6 @@ export function troubleOf(group: Group, elections = 0): Health | null {
     (group.storageFull ? fullHealth(group) : null) ??
     (elections > electionsMax ? unsteady(elections) : null) ??
     (group.leader === null ? leaderless(group) : null) ??
-    (group.split?.step === "in-doubt" ? { level: "down", text: doubtText(group.split) } : null) ??
     weakened(group)
   );
 }
@@ -178,7 +177,7 @@ function stopped({ configuration, leader, members, storageLost }: Group): Health
   if (storageLost)
     return {
       level: "down",
-      text: "All nodes have lost their storage, so waiting does not help. Unless a split is in doubt, restore a backup: see `timberline restore --help`.",
+      text: "All nodes have lost their storage, so waiting does not help. Salvage the other groups, or restore a backup: see `timberline backup --help`.",
     };
   if (configuration === null)
     return {
@@ -202,10 +201,10 @@ function stopped({ configuration, leader, members, storageLost }: Group): Health
 /** What to do if `needed` of the silent members must come back. A node that has lost its storage never comes back. */
 function wayBack(silent: readonly ClusterMember[], needed: number): string {
   const hopeful = silent.filter((member) => !hasLostStorage(member));
-  const recover = "see `timberline recover --help`";
+  const salvage = "see `--salvage` in `timberline backup --help`";
   if (hopeful.length >= needed)
-    return `Wait for ${named(hopeful)}; only if ${hopeful.length === 1 ? "it is" : "they are"} lost for good, ${recover}.`;
-  return `The storage of ${named(silent.filter(hasLostStorage))} is lost, so waiting does not help: ${recover}.`;
+    return `Wait for ${named(hopeful)}; only if ${hopeful.length === 1 ? "it is" : "they are"} lost for good, ${salvage}.`;
+  return `The storage of ${named(silent.filter(hasLostStorage))} is lost, so waiting does not help: ${salvage}.`;
 }
 
 function weakened({ configuration, members, split, overload }: Group): Health | null {
@@ -225,8 +224,6 @@ function weakened({ configuration, members, split, overload }: Group): Health | 
       `It serves, but ${named(missing)} can't be reached. If that lasts: \`timberline members replace ${missing[0]?.id}\`.`,
     waiting.length > 0 &&
       `It serves, but ${told(waiting, "has", "have")} not started. If that lasts: \`timberline members replace ${waiting[0]?.id}\`.`,
-    configuration?.forced &&
-      "It goes on after a forced recovery, with one node. Add others at once: `timberline members add REGION REGION`.",
     configuration?.state !== "stable" &&
       "It serves. Its members are changing: the new ones receive the log, and count once they have all of it.",
     unrepaired.length > 0 &&

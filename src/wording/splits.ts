@@ -1,7 +1,7 @@
 import type { GroupOverload, GroupSplit, GroupSummary } from "../client/cluster-status.ts";
 import { span } from "./text.ts";
 
-/** How long each step may take before the split counts as stuck, ms. A split in doubt is trouble from its start. */
+/** How long each step may take before the split counts as stuck, ms. */
 const stepMsMax = { copying: 3_600_000, founding: 60_000, clearing: 3_600_000 } as const;
 
 /** What a split does, for somebody who is about to ask for one. */
@@ -19,7 +19,6 @@ function progressText(id: string, split: GroupSplit): string {
     copying: `step 1 of 3: the nodes of the new group ${into} copy its logs`,
     founding: `step 2 of 3: the logs have moved, and the nodes of group ${into} start`,
     clearing: "step 3 of 3: it deletes its copies of the other group's logs",
-    "in-doubt": `but that is in doubt: it asks the nodes of group ${into} whether they serve`,
   }[step];
   return `Group ${id} ${id === into ? "has split off" : "splits"}, ${doing}.${waitsText(split)}`;
 }
@@ -30,19 +29,14 @@ function waitsText({ into, waitsFor }: GroupSplit): string {
   return ` It waits for ${waitsFor.length === 1 ? "node" : "nodes"} ${names} of group ${into}.`;
 }
 
-/** What a split in doubt means, and what to do. */
-export const doubtText = (split: GroupSplit): string =>
-  `The split into group ${split.into} is in doubt, after a forced recovery or a loss of storage. The logs that were to move may not be served meanwhile.${waitsText(split)} If the doubt stays although the new group's nodes answer, or if they are lost for good, see \`timberline groups cancel --help\`.`;
-
 /** What to do about a split whose step takes too long; null: it does not. */
 export function stuckText(split: GroupSplit): string | null {
   const { into, step, stepMs, waitsFor } = split;
-  if (step === "in-doubt" || stepMs <= stepMsMax[step]) return null;
+  if (stepMs <= stepMsMax[step]) return null;
   const todo = {
     copying: "If it does not end, give it up: `timberline groups cancel`.",
     founding: `Until it ends, the old group frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --group ${into}\`.`,
-    clearing:
-      "It needs all members of the old group. If they answer, look for errors in the Worker's log, in Cloudflare's dashboard.",
+    clearing: "Look for errors in the Worker's log, in Cloudflare's dashboard.",
   }[step];
   return `It serves, but the split into group ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)} ${todo}`;
 }

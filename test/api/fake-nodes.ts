@@ -7,7 +7,6 @@ import { evaluate } from "../../src/node/reading/queries.ts";
 import type { Members } from "../../src/raft/configuration.ts";
 import {
   bootstrapIdentity,
-  compareMarks,
   type Identity,
   isMember,
   isSameIdentity,
@@ -204,11 +203,6 @@ export class FakeNodes implements Nodes {
     this.#nodes.delete(name);
   }
 
-  /** A group loses all its entries, as in the worst forced recovery. */
-  loseEntries(group: string): void {
-    this.#logs.delete(group);
-  }
-
   /** All but the last entry is compacted, and dead rows are removed. */
   compact(cluster: string): void {
     const storage = this.#log(cluster);
@@ -230,7 +224,6 @@ export class FakeNodes implements Nodes {
     if (node?.phase !== "started") return failure("no-such-cluster", null);
     if (isForeign(request, firstSlotsOf(node.identity))) return failure("moved", null);
     if (this.#isOut(address)) return failure("not-leader", leader);
-    if (request.kind === "recover") return this.#recover(address, request.lost, leader);
     if (request.kind === "query" && request.consistency === "local") return this.#query(address, request);
     if (leader === null) return failure("not-leader", null);
     if (request.kind === "query") return this.#query(address, request);
@@ -268,24 +261,10 @@ export class FakeNodes implements Nodes {
     return leader !== undefined && !isMember(leader.placed.configuration, id);
   }
 
-  #membersAfter(address: NodeAddress, { knownIndex, knownRecoveryTerm }: AskOptions): Members | null {
+  #membersAfter(address: NodeAddress, { knownIndex }: AskOptions): Members | null {
     const node = this.#nodes.get(nameOf(address));
     if (node?.phase !== "started") return null;
-    const { configuration, configurationIndex } = node.placed;
-    const mark = { recoveryTerm: configuration.recoveryTerm, index: configurationIndex };
-    const isNews = compareMarks(mark, { recoveryTerm: knownRecoveryTerm, index: knownIndex }) > 0;
-    return isNews ? membersOfPlaced(node.placed) : null;
-  }
-
-  #recover({ cluster, id }: NodeAddress, lost: readonly number[], leader: number | null): Answer {
-    const node = this.#nodes.get(`${cluster}/${id}`);
-    if (node === undefined) throw new Error(`${cluster}/${id} is no node`);
-    const lastIndex = lastIndexOf(this.#log(cluster));
-    const asked = { id, placed: node.placed, lost, lastIndex, leader, clock: this.clock };
-    const { answer, after } = this.membership.recover(asked);
-    node.placed = after;
-    if (answer.kind === "members") this.leaders.set(cluster, id);
-    return answer;
+    return node.placed.configurationIndex > knownIndex ? membersOfPlaced(node.placed) : null;
   }
 
   #change(cluster: string, leader: number, change: MembersChange): Answer {

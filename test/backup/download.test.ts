@@ -17,7 +17,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-const head = (recoveryTerm = 0, since = 1): Head => ({ kind: "head", cluster: "main", since, recoveryTerm });
+const head = (since = 1): Head => ({ kind: "head", cluster: "main", since });
 const rows = (after: number, upTo: number): Part => {
   return { kind: "rows", after: toIndex(after), upTo: toIndex(upTo), entries: [] };
 };
@@ -70,43 +70,27 @@ test("a backup of several answers goes on after the last part, also in another r
   expect(asked).toEqual(["0", "1", "1", "2"]);
 });
 
-test.each([
-  ["once the cluster has lost entries", head(1)],
-  ["with another cluster of the same name", head(0, 2)],
-])("a backup does not go on %s", async (_, other) => {
+test("a backup does not go on with another cluster of the same name", async () => {
   const cluster = clusterOf(
     [
       [head(), rows(0, 1)],
-      [other, rows(1, 2), end],
+      [head(2), rows(1, 2), end],
     ],
     [],
   );
   await expect(download(cluster, await open())).rejects.toThrow("another backup");
 });
 
-test("a backup goes on after its group has lost slots, but not after a cancelled split has given some back", async () => {
-  const lower = { ...head(), until: 0x8000 };
+test("a backup goes on after its group has lost slots", async () => {
   const upper = [
     { ...head(), cluster: "main~8" },
     rows(0, 2),
     { ...end, slots: { from: 0x8000, until: 0x1_0000 } },
   ];
   const halfEnd = { ...end, slots: { from: 0, until: 0x8000 } };
-  const split = clusterOf([[head(), rows(0, 1)], [lower, rows(1, 2), halfEnd], upper], []);
+  const split = clusterOf([[head(), rows(0, 1)], [head(), rows(1, 2), halfEnd], upper], []);
   const groups = await download(split, await open());
   expect(groups).toHaveLength(2);
-  rmSync(join(directory, "file"));
-  const cancelled = clusterOf(
-    [
-      [lower, rows(0, 1)],
-      [head(), rows(1, 2), end],
-    ],
-    [],
-  );
-  await expect(download(cancelled, await open())).rejects.toThrow("another backup");
-  const later = await BackupFile.open(join(directory, "later"), groups);
-  onTestFinished(() => later.close());
-  await expect(download(clusterOf([[head(), end]], []), later)).rejects.toThrow("another backup");
 });
 
 test("a backup does not go on with a cluster that ends before it", async () => {
@@ -135,7 +119,7 @@ test("a file that is no backup is left alone", async () => {
 
 test("a file that can't continue the earlier backup is closed again", async () => {
   const path = join(directory, "file");
-  writeFileSync(path, encodePart(head(1)));
+  writeFileSync(path, encodePart(head(2)));
   await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("of another cluster");
   await expect.poll(() => isOpen(path), { timeout: 5_000 }).toBe(false);
 });
@@ -160,7 +144,7 @@ test("a backup does not go on with a group of another cluster", async () => {
     { type: "/problems/group-not-found", status: 404, detail: "" },
     { status: 404 },
   );
-  for (const second of [[{ ...head(0, 2), cluster: "main~8" }], [head()], missing]) {
+  for (const second of [[{ ...head(2), cluster: "main~8" }], [head()], missing]) {
     rmSync(join(directory, "file"), { force: true });
     await expect(download(clusterOf([half, second], []), await open())).rejects.toThrow("another backup");
   }

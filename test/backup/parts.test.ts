@@ -108,8 +108,5 @@ it("a backup is whole only with all groups of one cluster, in their order", asyn
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
   expect((await read(frame(pack(["timberline-backup", 2, "main", 0]))))[1]).toBe("newer");
-  expect(await read(encodePart({ kind: "head", cluster: "main", since: 1, recoveryTerm: 0 }))).toEqual([
-    1,
-    "cut",
-  ]);
+  expect(await read(encodePart({ kind: "head", cluster: "main", since: 1 }))).toEqual([1, "cut"]);
 });

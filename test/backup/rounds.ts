@@ -34,7 +34,6 @@ export async function backUp(
   };
   const api = {
     router: { query },
-    roster: { mark: () => ({ recoveryTerm: 0 }) },
     world: { now: () => 5_000 },
   };
   const source = new BackupSource(() => ({ api, cluster }) as unknown as Visit);

@@ -98,7 +98,7 @@ describe("a backup", () => {
     const sides = [nameAt(0x8000), nameAt(0x8001)];
     for (const name of sides) await done(cluster.api.send("PUT", `/v1/logs/${name}`));
     cluster.ask("main/1", { kind: "split" });
-    cluster.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: false } });
+    cluster.ask("main/1", { kind: "split", cancel: 0x8000 });
     cluster.split();
     for (const name of sides) await done(cluster.api.appendRecords(name, { data: name }));
     const files = [await backedUp(cluster.api)];
@@ -173,28 +173,6 @@ describe("a backup", () => {
     });
     const { logs } = await contentsOf(partsIn([await backedUp(cluster.api)]), theEnd);
     expect(logs).toMatchObject([{ name: high, group: "main~8", deleted: true }]);
-  });
-
-  test("has the volumes of logs that have moved between its pages, and have come back", async () => {
-    const cluster = archived();
-    const { fleet } = cluster;
-    const step = () => fleet.node("main/1").status()?.split?.step;
-    // More pages must follow those with the rows of the volumes.
-    for (let at = 0; at < 30; at += 1) await done(cluster.api.send("PUT", `/v1/logs/${low}~${at}`));
-    ahead(cluster, "rows", 2, () => {
-      cluster.ask("main/1", { kind: "split" });
-      cluster.until(() => step() === "founding");
-      for (const id of [1, 2, 3]) fleet.wipe(`main~8/${id}`);
-      cluster.until(() => step() === "in-doubt");
-      ahead(cluster, "rows", 9, () => {
-        cluster.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
-        fleet.pass(500);
-      });
-    });
-    const file = await backedUp(cluster.api);
-    expect(step()).toBeUndefined();
-    const restored = await restore(clusterWith(1), [file]);
-    expect((await restored.send("GET", `/v1/logs/${high}`)).json).toMatchObject({ earliest: 0, tail: 12 });
   });
 
   test("does not take along the slot that a log stores", async () => {

@@ -22,12 +22,11 @@ export class Splitting {
 
   constructor() {
     this.#giveArchive("main");
-    this.api.nodes.ask = async ({ cluster, id }, request, { knownIndex, knownRecoveryTerm }) => {
+    this.api.nodes.ask = async ({ cluster, id }, request, { knownIndex }) => {
       this.asked.push(request);
       this.before(request);
       const answer = this.ask(`${cluster}/${id}`, shortened(request));
-      const known = { index: knownIndex, recoveryTerm: knownRecoveryTerm };
-      const members = this.fleet.node(`${cluster}/${id}`).membersAfter(known);
+      const members = this.fleet.node(`${cluster}/${id}`).membersAfter(knownIndex);
       return { answer: answerTo(request, answer), members };
     };
     this.until(() => this.fleet.node("main/1").status()?.role === "leader");

@@ -3,7 +3,6 @@ import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
@@ -183,16 +182,10 @@ describe("clusters", () => {
     const { stdout } = await run.ended;
     expect(JSON.parse(stdout.split("\n")[1] ?? "")).toMatchObject({ name: "main" });
   });
-
-  test("are not recovered while a majority answers", async () => {
-    const refused = await program.run("recover", "2", "--confirm", "main");
-    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("nothing is to be recovered") });
-  });
 });
 
 describe("with a lost majority", () => {
   const requests: string[] = [];
-  const bodies: unknown[] = [];
   const member = (id: number, more: object) => ({ id, region: "weur", part: "voter", ...more });
   const lost = { state: "unreachable" };
   const configuration = { index: 1, state: "stable", voters: [1, 2, 3, 4, 5], outgoing: [], learners: [] };
@@ -206,7 +199,6 @@ describe("with a lost majority", () => {
   let answer: object = noMajority;
   const server = createServer(async (request, response) => {
     requests.push(`${request.method} ${request.url}`);
-    if (request.method === "POST") bodies.push(await json(request));
     response.end(JSON.stringify(request.url === "/healthz" ? running : answer));
   });
   const url = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -226,18 +218,6 @@ describe("with a lost majority", () => {
     const { stdout } = await program.run("doctor", "--url", url());
     answer = noMajority;
     expect(stdout).toMatch(/^look +leader +The leader's clock is 8 h ahead of this machine's/m);
-  });
-
-  test("recover names the survivor with the newest log, and all others as lost", async () => {
-    const wrong = await program.run("recover", "--url", url(), "--confirm", "other");
-    expect(wrong).toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching(/are lost, also[\s\S]*Nothing was done/),
-    });
-    expect(bodies).toEqual([]);
-    expect((await program.run("recover", "--url", url(), "--confirm", "main")).code).toBe(0);
-    expect(requests.at(-1)).toBe("POST /v1/cluster/members/2/recover");
-    expect(bodies).toEqual([{ lost: [1, 3, 4, 5], accept_data_loss: true }]);
   });
 
   test("transfer does not try a node that is down", async () => {

@@ -78,11 +78,4 @@ describe("a cluster", () => {
     await cluster.changeMembers({ remove: [1] });
     await expect.poll(async () => (await cluster.status()).configuration?.voters).toEqual([2]);
   });
-
-  it("gives no member up while it has a leader", async () => {
-    const recovery = connect()
-      .cluster()
-      .recover(1, { lost: [2, 3], acceptDataLoss: true });
-    await expect(recovery).rejects.toMatchObject({ problem: { kind: "recovery-has-leader" } });
-  });
 });

@@ -1,5 +1,4 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -129,15 +128,12 @@ describe("npm start", () => {
     await terminate(server);
   });
 
-  test("waits while most nodes are lost, so that the cluster can be recovered", async () => {
+  test("waits while most nodes are lost, so that its records can be salvaged", async () => {
     const { server, url } = await startAfterLoss(2);
     const append = run(directory, "append", "lost", entry, "--url", url);
     const [, said] = await append.until("stderr", /^(.*)\n/);
     expect(said).toMatch(/^Only 1 of 3 nodes answers, .* Trying again\.$/);
     append.child.kill("SIGKILL");
-    const recover = spawn(process.execPath, [entry, "recover", "--url", url, "--confirm", "main"]);
-    expect(await once(recover, "exit")).toEqual([0, null]);
-    await untilSaid(server, /^Ready at /m);
     await terminate(server);
   });
 

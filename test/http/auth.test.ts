@@ -34,7 +34,6 @@ describe("without a secret", () => {
     ["GET", "/v1/clusters/main"],
     ["POST", "/v1/clusters/main/members"],
     ["DELETE", "/v1/clusters/main/members/1"],
-    ["POST", "/v1/clusters/main/members/1/recover"],
     ["POST", "/v1/clusters/main/groups/0/splits"],
     ["DELETE", "/v1/clusters/main/groups/0/splits/8"],
     ["GET", "/v1/logs"],

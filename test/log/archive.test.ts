@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
 import { isObsolete, nameOf, nextVolume, parseName } from "../../src/log/archive.ts";
-import { slotOf } from "../../src/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { ArchiveRule, Command, Volume } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
@@ -100,13 +99,10 @@ describe("the object of a volume", () => {
   });
 
   /** As the committed entries say, the last of them of `term`. */
-  const judged = (storage: Storage, volume: Volume, term: number, of = log, past = {}) =>
+  const judged = (storage: Storage, volume: Volume, term: number, of = log) =>
     isObsolete(nameOf(of, volume), storage.view(everything), {
       index: lastIndex(storage),
       term,
-      hasFormerNodes: false,
-      recoveryTerm: 0,
-      ...past,
     });
 
   it("is needed as long as readers of its log or of a fork can ask for a record", () => {
@@ -133,28 +129,7 @@ describe("the object of a volume", () => {
     expect(judged(storage, volumeOf(4, 6), 1)).toBe(false);
   });
 
-  it("stays until its records are trimmed if the members have changed: a removed node may hold its entry", () => {
-    const storage = filled();
-    expect(judged(storage, volumeOf(0, 6, 2), 3)).toBe(true);
-    expect(judged(storage, volumeOf(0, 6, 2), 3, log, { hasFormerNodes: true })).toBe(false);
-    run(storage, [{ kind: "trim", name: "a", before: 6 }]);
-    expect(judged(storage, volumeOf(0, 6, 2), 3, log, { hasFormerNodes: true })).toBe(true);
-  });
-
-  it("is left alone by a recovered group if it is older, and of a log that the group does not have in that slot", () => {
-    const storage = filled();
-    run(storage, [{ kind: "trim", name: "a", before: 6 }]);
-    const own = { ...volumeOf(0, 6, 2), slot: slotOf("a") };
-    const isObsoleteAfter = (recoveryTerm: number) => [
-      judged(storage, own, 9, log, { recoveryTerm }),
-      judged(storage, { ...own, slot: 7 }, 9, log, { recoveryTerm }),
-      judged(storage, own, 9, toIndex(2), { recoveryTerm }),
-    ];
-    expect(isObsoleteAfter(2)).toEqual([true, true, true]);
-    expect(isObsoleteAfter(3)).toEqual([true, false, false]);
-  });
-
-  it("is left alone if its term is newer, whatever was trimmed: a survivor that gave this cluster up may have it", () => {
+  it("is left alone if its term is newer, whatever was trimmed: a group that has split off may have it", () => {
     const storage = filled();
     run(storage, [{ kind: "trim", name: "a", before: 9 }]);
     expect(judged(storage, volumeOf(0, 6, 5), 4)).toBe(false);

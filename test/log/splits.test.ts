@@ -8,15 +8,13 @@ import { toIndex } from "../../src/raft/types.ts";
 import { madeLog } from "../storage/fixture.ts";
 
 const regions = ["weur", "enam", "apac"];
-const origin = { group: "main", nodes: [{ id: 4, region: "weur" }] };
-const planned = { regions, recoveryTerm: 1.7e12, voters: [2, 3, 4], origin };
+const planned = { regions, voters: [2, 3, 4] };
 const plan = encodePlan(planned);
 const none = {
   planned: NEVER,
   split: NEVER,
   released: NEVER,
   cleared: NEVER,
-  abandoned: NEVER,
   cancelled: NEVER,
 };
 

@@ -16,7 +16,7 @@ function sleeper(): { readonly host: FakeHost; readonly node: Node } {
   const host = new FakeHost();
   const node = host.bootstrap(2, ["weur", "wnam", "enam"], options);
   const entries = [noop(1), command(2, madeLog("a", 0, 1))];
-  const configured = { configurationIndex: toIndex(0), recoveryTerm: 0 };
+  const configured = { configurationIndex: toIndex(0) };
   const message = { type: "AppendEntries", from: 1, to: 2, term: 1, round: 1, ...configured } as const;
   const first = { prevIndex: toIndex(0), prevTerm: 0, entries, commitIndex: toIndex(0), sleep: false };
   const last = { prevIndex: toIndex(2), prevTerm: 1, entries: [], commitIndex: toIndex(2), sleep: true };
@@ -89,7 +89,7 @@ test("a node that sleeps again by then sets no alarm, and has no timer that keep
   const { host, node } = sleeper();
   ask(node, { kind: "command", command: createCommand("b") });
   expect(host.pending).toBe(1);
-  const rest = { configurationIndex: toIndex(0), recoveryTerm: 0, prevIndex: toIndex(2), prevTerm: 1 };
+  const rest = { configurationIndex: toIndex(0), prevIndex: toIndex(2), prevTerm: 1 };
   const told = { entries: [], commitIndex: toIndex(2), round: 2, sleep: true };
   node.receive([{ type: "AppendEntries", from: 1, to: 2, term: 1, ...rest, ...told }], () => {});
   expect(node.status()?.asleep).toBe(true);

@@ -56,39 +56,6 @@ describe("a new node", () => {
   });
 });
 
-test("an operator can take the upper half back once all new nodes have lost their storage, and no sooner", () => {
-  const fleet = filled();
-  const cancel = (acceptsLoss: boolean) =>
-    fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss } });
-  splitWithout(fleet, ["main~8/3"]);
-  fleet.ask("main~8/1", batch(high, 3));
-  for (const node of newNodes) fleet.wipe(node);
-  fleet.pass(1_000);
-  expect(cancel(true)).toMatchObject({ reason: "no-such-split" });
-  fleet.passes = () => true;
-  fleet.until(() => stepOf(fleet) === "in-doubt");
-  expect(cancel(false)).toMatchObject({ reason: "in-doubt" });
-  expect(cancel(true)).toMatchObject({ kind: "split" });
-  fleet.until(() => fleet.node("main/1").status()?.cuts?.[0]?.isCancelled === true);
-  expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { kind: "appended", start: 3 } });
-});
-
-test("an operator can take the upper half back if some new nodes have given up, and the others have lost their storage", () => {
-  const fleet = filled();
-  splitWithout(fleet, newNodes);
-  const host = fleet.host("main~8/1");
-  const page = { recoveryTerm: 0, entries: [], upTo: toIndex(0), leader: null, checksum: 0 };
-  host.ask = (...[, , , done]) =>
-    done({ kind: "result", index: toIndex(0), result: { kind: "pulled", ...page, isOver: true } });
-  fleet.until(() => fleet.node("main~8/1").status()?.isRemoved === true);
-  for (const node of newNodes.slice(1)) fleet.wipe(node);
-  fleet.passes = () => true;
-  fleet.until(() => stepOf(fleet) === "in-doubt");
-  fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
-  fleet.until(() => fleet.node("main/1").status()?.cuts?.[0]?.isCancelled === true);
-  expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { kind: "appended", start: 3 } });
-});
-
 test.each([
   ["log", "log = log + 64"],
   ["name", `name = '${otherLow}'`],
@@ -165,7 +132,8 @@ describe("if a member is replaced during the copy", () => {
   });
 
   test("a leader that no new node copies cancels the split", () => {
-    expect(copying(4).node("main/4").status()?.cuts).toMatchObject([{ isCancelled: true }]);
+    const fleet = copying(4);
+    expect([stepOf(fleet, "main/4"), fleet.node("main/4").status()?.cuts]).toEqual([undefined, []]);
   });
 });
 
@@ -205,7 +173,7 @@ describe("a node with a damaged row of a step", () => {
   beforeEach(() => void vi.spyOn(console, "error").mockImplementation(() => {}));
   afterEach(() => void vi.restoreAllMocks());
 
-  test("serves no log and can't go on alone, but counts for the majority, and is repaired by a peer", () => {
+  test("serves no log, but counts for the majority, and is repaired by a peer", () => {
     const fleet = filled();
     split(fleet);
     fleet.pass(1_000);
@@ -215,7 +183,7 @@ describe("a node with a damaged row of a step", () => {
       request.kind === "query" ? answer(null) : forward.call(fleet.host("main/2"), to, request, ms, answer);
     fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
     expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
-    for (const request of [described(low), described(high), { kind: "recover", lost: [1, 3] } as const])
+    for (const request of [described(low), described(high)])
       expect(fleet.ask("main/2", request)).toMatchObject({ reason: "unreadable" });
     fleet.host("main/2").forward = forward;
     fleet.pass(10_000);
@@ -298,18 +266,6 @@ describe("a node with a damaged row of a step", () => {
     fleet.ask("main/1", described(low));
     fleet.until(() => ["main/1", "main/2"].every((node) => fleet.node(node).measures?.repairedRows === 1));
     expect(fleet.ask("main/2", described(low))).toMatchObject({ result: { tail: 3 } });
-  });
-
-  test("is repaired by a peer while the split is in doubt", () => {
-    const fleet = filled();
-    splitWithout(fleet, ["main/3"]);
-    fleet.passes = (...ends) => ends.every((node) => !["main/1", "main/2", ...newNodes].includes(node));
-    fleet.pass(3_000);
-    fleet.ask("main/3", { kind: "recover", lost: [1, 2] });
-    grow(fleet, "main/3", [4, 5]);
-    damage(fleet, "main/3", "planned");
-    fleet.until(() => fleet.node("main/3").measures?.repairedRows === 1);
-    expect(stepOf(fleet, "main/3")).toBe("in-doubt");
   });
 
   test("sets no alarm in the past if it has no peer that could repair it", () => {

@@ -520,7 +520,7 @@ describe("the configuration in force", () => {
     expect([cluster.leader.id, votersOf(leader)]).toEqual([4, [1, 4, 5]]);
   });
 
-  test("that was never committed does not keep a node from learning of its removal, even if its index is the highest", () => {
+  test("that was never committed does not keep a node from learning of its removal for good, even if its index is the highest", () => {
     const { cluster, leader } = led(3);
     cluster.partition([1], [2, 3]);
     leader.propose(..."abcdefgh");
@@ -532,6 +532,8 @@ describe("the configuration in force", () => {
     expect(leader.state.configurationIndex).toBeGreaterThan(second.state.configurationIndex);
     cluster.heal();
     cluster.pass(5 * timeout);
+    expect(leader.state.isRemoved).toBe(true);
+    leader.restart();
     expect(leader.state.isRemoved).toBe(true);
   });
 

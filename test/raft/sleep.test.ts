@@ -421,7 +421,6 @@ describe("late and repeated messages", () => {
         to: 1,
         term: 3,
         configurationIndex: toIndex(0),
-        recoveryTerm: 0,
       },
       ...{ prevIndex: toIndex(34), lastIndex: toIndex(lastIndex), lastTerm: 3, snapshotIndex: toIndex(36) },
       ...{ entries: [], checksum: 0 },

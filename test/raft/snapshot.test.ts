@@ -386,13 +386,6 @@ describe("a node with half of a snapshot", () => {
     expect([peer.role, cluster.pool]).toEqual(["follower", []]);
     cluster.win(3, [2]);
   });
-
-  test("refuses a forced recovery when all others are lost", () => {
-    const { cluster, peer } = sending({ appendBytesMax: 6 });
-    cluster.deliver(...cluster.take("InstallSnapshot"));
-    cluster.clock.now += 10 * cluster.options.electionTimeoutMs;
-    expect(peer.raft.recover([1, 3], 0, cluster.clock.now)).toBe("half-snapshot");
-  });
 });
 
 describe("the configuration in force after a segment", () => {

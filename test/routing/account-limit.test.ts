@@ -66,13 +66,11 @@ describe.each([
     expect(await failing(thrown(message)).send(method, path)).toMatchObject(answer);
   });
 
-  test("refuses a session and a recovery", async () => {
+  test("refuses a session", async () => {
     const api = failing(thrown(message));
     expect(await api.send("GET", "/v1/sessions", { headers: { Upgrade: "websocket" } })).toMatchObject(
       refused,
     );
-    const body = { lost: [2, 3], accept_data_loss: true };
-    expect(await api.sendJson("POST", "/v1/clusters/main/members/1/recover", body)).toMatchObject(refused);
   });
 });
 

@@ -348,7 +348,7 @@ describe("a cluster that splits", () => {
 
   test("leaves no node at work that a late call has founded after the erasure", () => {
     const members = [1, 2, 3].map((id) => ({ id, region: "weur" }));
-    const plan = { index: toIndex(3), recoveryTerm: 0, members };
+    const plan = { index: toIndex(3), members };
     const identity = { ...bootstrapIdentity("gone~8", 1, ["weur"]), origin: { group: "gone", ...plan } };
     const answer = fleet.ask("gone~8/1", { kind: "found", identity, isSplit: false, ...plan });
     expect(answer).toMatchObject({ state: "absent" });

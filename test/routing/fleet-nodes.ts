@@ -21,7 +21,7 @@ interface Event {
   readonly happen: () => unknown;
 }
 
-/** The nodes of a `Fleet`, as a Worker reaches them. They split and recover as the deployed ones do. */
+/** The nodes of a `Fleet`, as a Worker reaches them. They split as the deployed ones do. */
 export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "start" | "witness"> {
   readonly fleet: Fleet;
   /** Nodes ("main/2") that nothing reaches. */
@@ -59,7 +59,7 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
       ? [{ kind: "failure", reason: "not-leader", leader: null }]
       : answersOf(node, request, asked.timeoutMs, asked.mayHandOn);
     this.fleet.until(() => answers.length > 0);
-    const members = node.membersAfter({ index: asked.knownIndex, recoveryTerm: asked.knownRecoveryTerm });
+    const members = node.membersAfter(asked.knownIndex);
     await this.#happen("after", request, to.cluster);
     return { answer: answerTo(request, answers[0] as Answer), members, groups: undefined };
   }

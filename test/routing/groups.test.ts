@@ -217,17 +217,6 @@ describe("a fork whose name belongs to another group", () => {
     );
   });
 
-  test("gets its alias back after a forced recovery, also from an isolate that remembers it", async () => {
-    const api = await withRecord(a);
-    await fork(api, b, a);
-    await api.appendRecords(b, { data: "own" });
-    api.nodes.loseEntries(homeOf(b));
-    expect(await api.sibling().read(b)).toMatchObject(problem(404, "log-not-found"));
-    expect((await api.send("GET", `/v1/logs?prefix=${b}`)).json.logs).toMatchObject([{ name: b }]);
-    expect((await fork(api, b, a)).status).toBe(200);
-    expect(await dataOf(api.sibling(), b)).toEqual(["first", "own"]);
-  });
-
   test("goes to the group of its source, even if the isolate forgets the source's alias meanwhile", async () => {
     const api = await withRecord(a);
     await fork(api, b, a);

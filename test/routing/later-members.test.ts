@@ -144,22 +144,6 @@ describe.each([
     for (const id of [7, 8, 9]) nodes.fleet.wipe(`${group}/${id}`);
     expect(await isLost()).toBe(true);
   });
-
-  test("without a witness, the first nodes lead an isolate to a survivor that it does not know", async () => {
-    await replace(1, 2, 3);
-    const isolate = nodes.isolate();
-    await isolate.read(log);
-    await replace(6);
-    silence(4, 5, 6);
-    nodes.fleet.ask(`${group}/7`, { kind: "read-index" });
-    nodes.fleet.pass(3_000);
-    await api.sendJson("POST", `${members}/7/recover${query}`, { lost: [4, 5], accept_data_loss: true });
-    nodes.fleet.pass(3_000);
-    silence(0, 4, 5, 6);
-    const statuses = [];
-    for (let reads = 0; reads < 4; reads += 1) statuses.push((await isolate.read(log)).status);
-    expect([statuses[0], statuses[3]]).toEqual([503, 200]);
-  });
 });
 
 test("a new isolate is served, although the first node that it asks is empty and another one hangs", async () => {

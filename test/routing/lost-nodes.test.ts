@@ -123,27 +123,6 @@ describe.each([
     const answer = await nodes.isolate().send("GET", `/v1/logs/${name}?timeout_ms=1000`);
     expect(answer.status).toBe(200);
   });
-
-  test("that node is no survivor", async () => {
-    nodes.fleet.ask(`${group}/3`, { kind: "read-index" });
-    nodes.fleet.pass(3_000);
-    const path = `/v1/clusters/main/members/3/recover?group=${id}`;
-    const answer = await nodes.isolate().sendJson("POST", path, { lost: [1, 2], accept_data_loss: true });
-    expect(answer).toMatchObject(problem(409, "recovery-not-member"));
-  });
-});
-
-test("a cluster that the catalogue has lost is not set up again, although its only first node is empty", async () => {
-  await api.send("PUT", "/v1/clusters/older");
-  nodes.fleet.pass(1_000);
-  nodes.down.add("main/3");
-  const create = () => nodes.isolate().sendJson("PUT", "/v1/clusters/newer", { regions: ["weur"] });
-  expect((await create()).status).toBe(201);
-  nodes.down.clear();
-  nodes.loseMajority();
-  await api.sendJson("POST", "/v1/clusters/main/members/3/recover", { lost: [1, 2], accept_data_loss: true });
-  nodes.fleet.wipe("newer/1");
-  expect(await create()).toMatchObject(problem(503, "node-lost"));
 });
 
 test("a Worker that knows an added member sees the loss of all members too", async () => {
@@ -186,41 +165,6 @@ describe("a removed node that has lost its storage, and names the members", () =
     nodes.down.clear();
     expect((await fresh.read(low)).status).toBe(200);
   });
-
-  test("is no survivor, whatever the operator accepts", async () => {
-    const body = { lost: [2, 3, 4], accept_data_loss: true, accept_unknown_splits: true };
-    expect(await api.sendJson("POST", "/v1/clusters/main/members/1/recover", body)).toMatchObject(
-      problem(404, "node-not-found"),
-    );
-  });
-});
-
-test("a Worker forgets the clusters that a recovery of `main` has lost, so that it can list them again", async () => {
-  await api.send("PUT", "/v1/clusters/older");
-  nodes.fleet.pass(1_000);
-  nodes.down.add("main/3");
-  await api.send("PUT", "/v1/clusters/newer");
-  await api.send("PUT", "/v1/clusters/newer/logs/a");
-  nodes.down.clear();
-  nodes.loseMajority();
-  await api.sendJson("POST", "/v1/clusters/main/members/3/recover", { lost: [1, 2], accept_data_loss: true });
-  expect(await api.send("PUT", "/v1/clusters/newer")).toMatchObject({ status: 201 });
-  expect(await nodes.isolate().send("GET", "/v1/clusters/newer/logs/a")).toMatchObject({ status: 200 });
-});
-
-test("nodes that were given up stop when they reach a sign in the place of the survivor", async () => {
-  const { fleet } = nodes;
-  nodes.loseMajority();
-  await api.sendJson("POST", "/v1/clusters/main/members/3/recover", { lost: [1, 2], accept_data_loss: true });
-  await api.sendJson("POST", "/v1/clusters/main/members", { add: [{ region: "wnam" }, { region: "enam" }] });
-  fleet.pass(3_000);
-  await replace("0", 3);
-  fleet.wipe("main/3");
-  await replace("0", 4);
-  nodes.down.clear();
-  fleet.ask("main/1", { kind: "read-index" });
-  fleet.pass(5_000);
-  expect([1, 2].map((id) => fleet.node(`main/${id}`).status()?.isRemoved)).toEqual([true, true]);
 });
 
 describe("a removed first node with an uncommitted change at the highest index", () => {
@@ -253,18 +197,12 @@ describe("a removed first node with an uncommitted change at the highest index",
       expect((await isolate.read(low)).json.records).toMatchObject([{ data: "kept" }]);
   });
 
-  test("is no survivor, and keeps no member from being one", async () => {
-    const recover = (id: number, lost: readonly number[]) =>
-      nodes
-        .isolate()
-        .sendJson("POST", `/v1/clusters/main/members/${id}/recover`, { lost, accept_data_loss: true });
+  test("does not pass for a member in the status, although the members have no leader", async () => {
     nodes.fleet.passes = () => false;
     nodes.down.add("main/4").add("main/5");
     for (const id of [1, 2, 3, 6]) nodes.fleet.restart(`main/${id}`);
-    expect(await recover(1, [2, 3, 4])).toMatchObject(problem(409, "recovery-not-member"));
-    nodes.fleet.ask("main/6", { kind: "read-index" });
-    nodes.fleet.pass(3_000);
-    expect(await recover(6, [4, 5])).toMatchObject({ status: 200 });
+    const { json } = await nodes.isolate().send("GET", "/v1/clusters/main");
+    expect(json).toMatchObject({ leader: null, configuration: { voters: [4, 5, 6] } });
   });
 });
 

@@ -380,44 +380,6 @@ describe("with real nodes", () => {
     expect(await cached("from=0&limit=2", log)).toMatchObject(problem(410, "trimmed"));
   });
 
-  test("records that a forced recovery has lost are not served for the new ones", async () => {
-    await put("a", {});
-    nodes.fleet.pass(1_000);
-    nodes.down.add("main/3");
-    await append("a", "lost", "too");
-    expect(dataOf(await cached("from=0&limit=1"))).toEqual(["lost"]);
-    nodes.down.clear();
-    nodes.loseMajority();
-    const recovery = { lost: [1, 2], accept_data_loss: true };
-    expect((await post("clusters/main/members/3/recover", recovery)).status).toBe(200);
-    await append("a", "new", "ones", "and more");
-    expect(dataOf(await cached("from=0&limit=1"))).toEqual(["new"]);
-  });
-
-  test("a page is not kept as the newer history's if an isolate has read it from nodes that were given up", async () => {
-    await put("a", {});
-    nodes.fleet.pass(1_000);
-    nodes.down.add("main/3");
-    await append("a", "lost", "too");
-    await cached("from=0&limit=1");
-    const unaware = api.execution;
-    const isSurvivor = (node: string): boolean => node === "main/3";
-    nodes.fleet.passes = (from, to) => isSurvivor(from) === isSurvivor(to);
-    nodes.down.clear();
-    nodes.loseMajority();
-    await post("clusters/main/members/3/recover", { lost: [1, 2], accept_data_loss: true });
-    await append("a", "new", "ones");
-    const aware = withCache(nodes.world, vars, cache);
-    api.execution = aware;
-    await cached("from=tail&limit=1&max_bytes=1");
-    nodes.down.clear();
-    api.execution = unaware;
-    expect(dataOf(await cached("from=0&limit=1"))).toEqual(["lost"]);
-    api.execution = aware;
-    pass();
-    expect(dataOf(await cached("from=0&limit=1"))).toEqual(["new"]);
-  });
-
   test("a log is crowded if many wait for it at a node, by polls or by sockets", async () => {
     const hintOf = async (log: string) =>
       (await get(`logs/${log}/records`)).headers.get("Timberline-Crowded");

@@ -38,13 +38,6 @@ export const fork = (name: string, source: string) =>
 export const dataOf = async (name: string) =>
   (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
 
-/** Forces node 3 of a group to go on alone. */
-export const recover = (group = "0") =>
-  api.sendJson("POST", `/v1/clusters/main/members/3/recover?group=${group}`, {
-    lost: [1, 2],
-    accept_data_loss: true,
-  });
-
 export const members = "/v1/clusters/main/members";
 
 /** Adds and removes members of the first group. */
@@ -52,14 +45,4 @@ export async function change(add: number, remove: readonly number[] = []): Promi
   const body = { add: Array.from({ length: add }, () => ({ region: "eeur" })), remove };
   expect((await api.sendJson("POST", members, body)).status).toBe(202);
   nodes.fleet.pass(3_000);
-}
-
-/** The nodes `lost` go away, and the node `id` goes on alone. */
-export async function recoverAt(id: number, lost: readonly number[]): Promise<void> {
-  for (const other of lost) nodes.down.add(`main/${other}`);
-  nodes.down.delete(`main/${id}`);
-  nodes.fleet.ask(`main/${id}`, { kind: "read-index" });
-  nodes.fleet.pass(3_000);
-  const answer = await api.sendJson("POST", `${members}/${id}/recover`, { lost, accept_data_loss: true });
-  expect(answer.status).toBe(200);
 }

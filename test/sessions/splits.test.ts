@@ -119,20 +119,18 @@ test("a session says `moved` before its own node has heard of the split", async 
   expect(fleet.node("main/2").replica?.slots.until).toBe(0x1_0000);
 });
 
-test("a session stores no append behind one that got `moved`, although the split is cancelled", async () => {
+test("a session stores no append behind one that got `moved`, although a fork has brought its name here", async () => {
   const session = new Station(fleet, "main/2");
   plan();
-  fleet.until(() => step() === "founding");
-  for (const id of [1, 2, 3]) fleet.wipe(`main~8/${id}`);
-  fleet.until(() => step() === "in-doubt");
-  expect(await session.request(append(high, 0))).toEqual(["moved"]);
-  fleet.ask("main/1", { kind: "split", cancel: { at: 0x8000, acceptsLoss: true } });
   fleet.until(() => step() === undefined);
-  expect(await session.request(append(high, 1), append(low))).toEqual(["moved", "appended"]);
+  expect(await session.request(append(otherHigh, 0))).toEqual(["moved"]);
+  const fork = createCommand(otherHigh, { fork: { sourceName: low, anchor: null, subOffset: 0, at: null } });
+  expect(fleet.ask("main/1", { kind: "command", command: fork, slot: slotOf(low) })).toMatchObject({
+    outcome: { kind: "created" },
+  });
+  expect(await session.request(append(otherHigh, 1), append(low))).toEqual(["moved", "appended"]);
   const next = new Station(fleet, "main/2");
-  await next.request(append(high, 0), append(high, 1), tail(high));
-  await next.until(() => next.texts(0).length >= 2);
-  expect(next.texts(0)).toEqual(["0", "1"]);
+  expect(await next.request(append(otherHigh, 0))).toEqual(["appended"]);
 });
 
 test("a session that an alias has led says that its log is missing only while the alias's slot is here", async () => {

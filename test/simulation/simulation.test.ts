@@ -95,7 +95,6 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
       "reached: a log was forked",
       "reached: a log was forked inside a volume",
       "reached: a log's time was over",
-      "reached: a majority was given up",
       "reached: a snapshot dropped a conflicting suffix",
       "reached: a snapshot was cut off and resumed",
       "reached: a snapshot was installed",

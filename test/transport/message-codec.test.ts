@@ -18,14 +18,14 @@ test("a follower's answer says how large its storage is, and which entries it un
 const entry = createEntry(toIndex(30), 31, "command", new Uint8Array([32]));
 const entries = [[30, 31, 1, entry.checksum, entry.data]];
 const envelope = { from: 1, to: 2, term: 3 };
-const question = { ...envelope, configurationIndex: toIndex(10), recoveryTerm: 11 };
+const question = { ...envelope, configurationIndex: toIndex(10) };
 const last = { lastIndex: toIndex(12), lastTerm: 13 };
 const [prevIndex, commitIndex, round] = [toIndex(14), toIndex(15), 16];
 
 test.each<[message: Message, packed: readonly unknown[]]>([
-  [{ type: "PreVote", ...question, ...last }, [0, 1, 2, 3, 12, 13, 10, 11]],
+  [{ type: "PreVote", ...question, ...last }, [0, 1, 2, 3, 12, 13, 10]],
   [{ type: "PreVoteResponse", ...envelope, granted: true }, [1, 1, 2, 3, 1]],
-  [{ type: "RequestVote", ...question, ...last, isTransfer: true }, [2, 1, 2, 3, 12, 13, 1, 10, 11]],
+  [{ type: "RequestVote", ...question, ...last, isTransfer: true }, [2, 1, 2, 3, 12, 13, 1, 10]],
   [{ type: "RequestVoteResponse", ...envelope, granted: false }, [3, 1, 2, 3, 0]],
   [
     {
@@ -38,7 +38,7 @@ test.each<[message: Message, packed: readonly unknown[]]>([
       entries: [entry],
       sleep: true,
     },
-    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1, 11],
+    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1],
   ],
   [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, firstFormat + 1]],
   [
@@ -64,10 +64,10 @@ test.each<[message: Message, packed: readonly unknown[]]>([
       checksum: 18,
       entries: [entry],
     },
-    [8, 1, 2, 3, 14, 12, 13, 17, 18, 10, entries, 11],
+    [8, 1, 2, 3, 14, 12, 13, 17, 18, 10, entries],
   ],
   [{ type: "InstallSnapshotResponse", ...envelope, prevIndex, commitIndex }, [9, 1, 2, 3, 14, 15]],
-  [{ type: "Removed", ...envelope, recoveryTerm: 11 }, [10, 1, 2, 3, 11]],
+  [{ type: "Removed", ...envelope }, [10, 1, 2, 3]],
 ])("$type keeps its form on the wire", (message, packed) => {
   expect(encodeMessages([message])).toEqual(pack([packed]));
   expect(decodeMessages(pack([packed]))).toEqual([message]);

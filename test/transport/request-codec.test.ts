@@ -10,8 +10,8 @@ import { decodeCall, decodeReply, encodeCall, encodeReply } from "../../src/tran
 
 const request = { kind: "read-index" } as const;
 const answer: Answer = { kind: "read-index", index: toIndex(7) };
-const call = { request, timeoutMs: 100, forwarded: true, knownIndex: null, knownRecoveryTerm: 1 };
-const members = { members: [{ id: 4, region: "oc" }], configurationIndex: toIndex(9), recoveryTerm: 1 };
+const call = { request, timeoutMs: 100, forwarded: true, knownIndex: null };
+const members = { members: [{ id: 4, region: "oc" }], configurationIndex: toIndex(9) };
 
 describe("a call and its reply", () => {
   test.each([toIndex(9), null])("decode to the encoded ones: known %j", (knownIndex) => {

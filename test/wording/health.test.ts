@@ -13,7 +13,7 @@ function status(members: readonly ClusterMember[], status: Partial<ClusterStatus
     ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
     ...{ lastTransfer: null, storageFull: false, stoppedSubscriptions: [], members },
     configuration: {
-      ...{ index: 1, state: "stable", voters, outgoing: [], learners: [], leaving: [], forced: null },
+      ...{ index: 1, state: "stable", voters, outgoing: [], learners: [], leaving: [] },
       faultTolerance: Math.floor((voters.length - 1) / 2),
     },
     ...status,
@@ -183,7 +183,6 @@ describe("the health of a group that splits, or needs to", () => {
       /founding for 2 min.* `timberline members replace 3 --group 8`\.$/,
       splitting("founding", 120_000),
     ],
-    ["down", /split into group 8 is in doubt.*cancel --help/, splitting("in-doubt", 0)],
     [
       "warning",
       /would not help: one busy log/,

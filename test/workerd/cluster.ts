@@ -86,7 +86,7 @@ export class TestCluster {
   }
 
   async ask(id: number, request: Request, forwarded = false): Promise<Answer> {
-    const options = { timeoutMs: 10_000, forwarded, knownIndex: null, knownRecoveryTerm: 0 };
+    const options = { timeoutMs: 10_000, forwarded, knownIndex: null };
     return (await askNode(linkTo(this.nodes, this.member(id)), request, options)).answer;
   }
 

@@ -47,7 +47,7 @@ async function answerTo(
   const node = isHandedOn ? (leader % 3) + 1 : leader;
   const link = linkTo(cluster.nodes, cluster.member(node));
   const { link: slow, release } = held(isKnown ? link : { ...link, name: `new ${link.name}` });
-  const options = { timeoutMs: 60_000, forwarded: !isHandedOn, knownIndex: null, knownRecoveryTerm: 0 };
+  const options = { timeoutMs: 60_000, forwarded: !isHandedOn, knownIndex: null };
   const reply = askNode(slow, asked(late), options);
   // What a quicker call tells of the node's clock may be wrong by as much.
   await new Promise((resolve) => setTimeout(resolve, 1_100));

@@ -17,7 +17,7 @@ import type { Request as NodeRequest } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 
-const options = { timeoutMs: 10_000, forwarded: false, knownIndex: null, knownRecoveryTerm: 0 };
+const options = { timeoutMs: 10_000, forwarded: false, knownIndex: null };
 
 /** A node whose object does what this function says. */
 function linkTo(node: (request: Request) => Promise<Response>): NodeLink {

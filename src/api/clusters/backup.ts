@@ -6,7 +6,6 @@ import { invalidParameter } from "../../http/validation.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
 import { BACKUPS_LOG } from "../../log/limits.ts";
 import { isRefused } from "../../log/outcome.ts";
-import { SLOTS } from "../../log/slot.ts";
 import { createCommand } from "../../log/state.ts";
 import type { ArchiveEntry } from "../../log/types.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
@@ -73,8 +72,6 @@ async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
   }
 }
 
-type FirstPage = QueryAnswer<Rows> & { readonly recoveryTerm: number };
-
 const partBytesMax = 1_048_576;
 const partRowsMax = 5_000;
 
@@ -103,16 +100,9 @@ export class BackupSource {
     this.#visit = visit;
   }
 
-  /** The first page, with the last recovery of its history. It is read again if this isolate has learned of a recovery meanwhile. */
-  async firstAfter(after: Index): Promise<FirstPage> {
-    const recoveryTerm = this.#recoveryTerm;
-    const page = await this.#rowsAfter(after, newest);
-    return recoveryTerm === this.#recoveryTerm ? { ...page, recoveryTerm } : this.firstAfter(after);
-  }
-
-  get #recoveryTerm(): number {
-    const { api, cluster } = this.#visit();
-    return api.roster.mark(cluster).recoveryTerm;
+  /** The first page. It sees all that was acknowledged before. */
+  firstAfter(after: Index): Promise<QueryAnswer<Rows>> {
+    return this.#rowsAfter(after, newest);
   }
 
   async #rowsAfter(after: Index, consistency: Freshness): Promise<QueryAnswer<Rows>> {
@@ -124,29 +114,15 @@ export class BackupSource {
   /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
   async *partsAfter(
     after: Index,
-    first: FirstPage,
+    first: QueryAnswer<Rows>,
     since: number,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { api, cluster } = this.#visit();
-    const { recoveryTerm } = first;
-    const { until } = first.result.slots;
-    // A recovery may lose entries that earlier parts contain. Later parts must not continue such a history.
-    const requireOneHistory = (): void => {
-      if (this.#recoveryTerm !== recoveryTerm)
-        throw new Error("the cluster lost entries while it was backed up");
-    };
-    yield encodePart({
-      kind: "head",
-      cluster: cluster.name,
-      since,
-      recoveryTerm,
-      ...(until < SLOTS && { until }),
-    });
+    yield encodePart({ kind: "head", cluster: cluster.name, since });
     let reached = after;
-    let page: QueryAnswer<Rows> = first;
+    let page = first;
     for (;;) {
       for await (const part of this.#partsOf(page, reached)) {
-        requireOneHistory();
         yield encodePart(part);
         if (part.kind === "rows") reached = part.upTo;
         if (part.kind === "rows" && reached < page.index && this.#queries >= queriesMax) return;
@@ -154,12 +130,7 @@ export class BackupSource {
       const endMin = Math.max(page.index, this.#endMin);
       if (reached === endMin) break;
       page = await this.#rowsAfter(reached, notOlderThan(endMin));
-      requireOneHistory();
-      // The head has promised fewer slots: see `continues`.
-      if (page.result.slots.until > until)
-        throw new Error("a split was cancelled while the cluster was backed up");
     }
-    requireOneHistory();
     const { slots } = page.result;
     yield encodePart({ kind: "end", index: page.index, at: api.world.now(), slots });
   }

@@ -5,7 +5,7 @@ const ids = z.array(z.int());
 
 export const configurationExample = {
   ...{ index: 0, state: "stable", voters: [1, 2, 3], outgoing: [], learners: [], leaving: [] },
-  ...{ fault_tolerance: 1, forced: null },
+  fault_tolerance: 1,
 };
 
 /** The members of a cluster, as its Raft log names them. */
@@ -26,15 +26,6 @@ export const configurationOutput = z
       .describe(
         "How many voters may fail while the others continue to serve. An even number of voters tolerates no more failures than one voter less.",
       ),
-    forced: z
-      .object({
-        lost: ids.describe("The members that were given up."),
-        at: z.int().describe("The time of the recovery, ms since the epoch."),
-      })
-      .nullable()
-      .describe(
-        "Set if a recovery forced this configuration, until the next change. Entries that only the lost members held are gone.",
-      ),
   })
   .openapi("Configuration", { example: configurationExample });
 
@@ -42,7 +33,7 @@ type Placed = Pick<Identity, "configuration" | "configurationIndex">;
 
 export function configurationOf(placed: Placed): z.infer<typeof configurationOutput> {
   const { configuration, configurationIndex: index } = placed;
-  const { voters, outgoing, learners, leaving, forced } = configuration;
+  const { voters, outgoing, learners, leaving } = configuration;
   return {
     index,
     state: isJoint(configuration) ? "joint" : learners.length > 0 ? "learning" : "stable",
@@ -51,6 +42,5 @@ export function configurationOf(placed: Placed): z.infer<typeof configurationOut
     learners: [...learners],
     leaving: [...leaving],
     fault_tolerance: Math.floor((voters.length - 1) / 2),
-    forced: forced && { lost: [...forced.lost], at: forced.timestamp },
   };
 }

@@ -10,7 +10,6 @@ import { type Cluster, inIdentity, NODES_MAX } from "../../routing/cluster.ts";
 import { assertWithin } from "../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../routing/refusal.ts";
 import { regions } from "../../routing/regions.ts";
-import { orElse } from "../../routing/survey.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../transport/protocol.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
@@ -147,12 +146,8 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
   if (size < 1 || size > NODES_MAX) throw clusterSize(size);
 }
 
-/** How long a new node may take to answer after a forced recovery, ms. */
-const silenceMs = 2_000;
-
 /**
- * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region. After a forced
- * recovery a silent number is skipped too: it may belong to a lost member that the survivor never knew.
+ * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region.
  */
 async function setUpEach(
   { call: { nodes }, cluster: { name: cluster, regions, groups } }: Visit,
@@ -163,12 +158,7 @@ async function setUpEach(
   let id = configuration.nextId;
   for (const { region } of add) {
     const base = { cluster, ...inIdentity(groups), region, regions, configuration, configurationIndex };
-    const prepare = (): Promise<boolean> => {
-      const preparing = nodes.prepare({ cluster, id, region }, { ...base, id });
-      const mayBeLost = configuration.recoveryTerm > 0 && id < configuration.nextId + NODES_MAX;
-      return mayBeLost ? orElse(silenceMs, preparing, false) : preparing;
-    };
-    while (!(await prepare())) id++;
+    while (!(await nodes.prepare({ cluster, id, region }, { ...base, id }))) id++;
     await startPrepared(nodes, { cluster, id, region });
     added.push({ cluster, id, region });
     id++;

@@ -1,7 +1,6 @@
 import { isRefused } from "../../log/outcome.ts";
 import type { RestoreCommand } from "../../log/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
-import { findsNoLog } from "../../routing/groups.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { carryOut, leftMs, type Visit } from "../../routing/visit.ts";
 
@@ -35,8 +34,8 @@ async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<num
   let left = steps;
   let tried: RestoreCommand | undefined;
   for (let turn = 1; left[0] !== undefined; turn += 1) {
-    const alone = left.findIndex((step) => needsAlias(at, step));
-    // A step that the last turn left undone goes as any other command. So it gets its answer even if an alias is stale, or leads in a circle.
+    const alone = left.findIndex(needsAlias);
+    // A step that the last turn left undone goes as any other command. So it gets its answer even if an alias is stale.
     if (alone === 0 || left[0] === tried) {
       await carryOut(at, left[0]);
       left = left.slice(1);
@@ -50,9 +49,8 @@ async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<num
   return left[0] === undefined ? steps.length : steps.indexOf(left[0]);
 }
 
-/** Whether a step begins a log whose name may need an alias: a fork, or a log behind an alias that a recovery may have lost. */
-const needsAlias = ({ api, cluster }: Visit, { name, step }: RestoreCommand): boolean =>
-  step.kind === "begin" && (step.fork !== null || api.groups.holder(cluster, name).alias !== null);
+/** Whether a step begins a fork, whose name may need an alias. */
+const needsAlias = ({ step }: RestoreCommand): boolean => step.kind === "begin" && step.fork !== null;
 
 /**
  * Sends each step to the group that holds its log, as far as this isolate knows. Returns the steps that are not done, in order. A
@@ -71,8 +69,7 @@ async function sendToHolders(
     try {
       return await sendToGroup({ api, call: { ...call, carried }, cluster: group }, own);
     } catch (error) {
-      await api.groups.askOrigin(call, group, error);
-      // A split or its cancellation has become known. Steps that were done can be done again.
+      // A split has become known. Steps that were done can be done again.
       if (own.some((step) => holderOf(step).group.name !== group.name)) return own;
       throw error;
     }
@@ -84,7 +81,7 @@ async function sendToHolders(
 
 /**
  * Sends steps to the leader of the visit's group, which stops at the first refusal. Returns the steps from there on, if another
- * group may have that log: its name has an alias, or the call's alias may be one that a forced recovery has lost.
+ * group may have that log: its name has an alias.
  */
 async function sendToGroup(
   { api, call, cluster }: Visit,
@@ -96,7 +93,6 @@ async function sendToGroup(
     if (!isRefused(answer.outcome)) continue;
     const { refusal } = answer.outcome;
     const name = commands[at]?.name ?? "";
-    if (call.carried?.slot !== undefined && findsNoLog(answer.outcome)) return commands.slice(at);
     if (refusal.reason !== "moved") throw refusalProblem(refusal, name);
     // The later answers only repeat this refusal: they say nothing about their own names.
     api.groups.learn(cluster, name, refusal.slot);

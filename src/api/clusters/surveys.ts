@@ -1,7 +1,7 @@
 import { Problem } from "../../http/problem.ts";
 import { firstSlotOf, groupIdOf } from "../../log/slot.ts";
 import { isMember } from "../../raft/configuration.ts";
-import { type Cluster, groupsOf, splitOff } from "../../routing/cluster.ts";
+import { type Cluster, groupsOf } from "../../routing/cluster.ts";
 import { membersFound, type Survey } from "../../routing/survey.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 
@@ -18,9 +18,8 @@ const answerMs = 1_000;
 
 /** Asks the members of the visit's group, and learns the groups from each answer at once. Then it calls `heard`. */
 function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: () => void): Promise<Survey> {
-  return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts, successors }) => {
-    // The nodes that were given up may have split by themselves. No request must go to such a group.
-    api.roster.learnGroups(cluster, identity.groups ?? 1, successors ? [] : cuts);
+  return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts }) => {
+    api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
     heard?.();
   });
 }
@@ -93,8 +92,7 @@ export async function reachGroup(at: Visit, id: string): Promise<Visit> {
     const cluster = nearest();
     if (groupIdOf(cluster.name) === id) return { ...at, cluster };
     const isNearer = (): boolean => nearest().name !== cluster.name;
-    const seen = await askUntil({ ...at, cluster }, isNearer);
-    if (seen !== null) await findBorn(at, seen);
+    await askUntil({ ...at, cluster }, isNearer);
     // The nodes that answered may lag. Only a leader can tell that there is no such group.
     if (!isNearer()) await askGroup({ ...at, cluster }, { kind: "ends", names: [] }, newest);
     if (!isNearer()) break;
@@ -102,25 +100,6 @@ export async function reachGroup(at: Visit, id: string): Promise<Visit> {
   const ids = groupsKnown(at).map(({ name }) => groupIdOf(name));
   const detail = `The cluster ${at.cluster.name} has no group ${id}, only: ${ids.join(", ")}.`;
   throw new Problem("group-not-found", detail);
-}
-
-/**
- * Learns the group of an open split from its own nodes, if one of them is born. The surveyed nodes may know only the plan, if the
- * others are lost. Then the new group may hold acknowledged records, although no node of the old one names it.
- */
-export async function findBorn(at: Visit, { statuses }: Survey): Promise<void> {
-  // A removed node may still report a split that has ended long ago. So the first report is not enough.
-  const open = statuses.flatMap(({ split, successors }) =>
-    split && split.step !== "clearing" && !successors ? split : [],
-  );
-  // The lost regions may be silent here too, and a recovery needs the rest of the time.
-  const call = { ...at.call, deadline: at.call.deadline - leftMs(at) / 2 };
-  const asked = Array.from(new Map(open.map((split) => [split.at, split])).values(), (split) => {
-    const cluster = splitOff(at.cluster, split);
-    const isKnown = (): boolean => groupsKnown(at).some(({ name }) => name === cluster.name);
-    return isKnown() ? null : askUntil({ ...at, call, cluster }, isKnown);
-  });
-  await Promise.all(asked);
 }
 
 /** The groups of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
@@ -132,8 +111,8 @@ export async function countGroups(at: Visit): Promise<void> {
   if (at.api.roster.groups(at.cluster) === null) await askUntil(at, () => true);
 }
 
-/** Asks the members of the visit's group, for at most half of the time. Null: `isEnough` held after an answer, which ends the wait. */
-function askUntil(at: Visit, isEnough: () => boolean): Promise<Survey | null> {
+/** Asks the members of the visit's group, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */
+function askUntil(at: Visit, isEnough: () => boolean): Promise<unknown> {
   return new Promise((resolve, reject) => {
     askMembers(at, leftMs(at) / 2, () => isEnough() && resolve(null)).then(resolve, reject);
   });

@@ -65,8 +65,7 @@ async function reasonOf(error: unknown, target: Target): Promise<string> {
     : "The backup does not go on.";
 }
 
-const otherCluster =
-  "The earlier backup is of another cluster, or was made before a recovery or before a group was given up.";
+const otherCluster = "The earlier backup is of another cluster.";
 
 /** A backup that is being written. It may continue an earlier backup. */
 export class BackupFile implements Destination {

@@ -119,7 +119,7 @@ function textOf({ cluster, logs, records, incomplete }: Summary, moment: string)
 function hiddenText({ targets }: Selection): string {
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
   if (hidden.length === 0) return "";
-  return `\nThese logs get a second name, because a forced recovery has left another log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
+  return `\nThese logs get a second name, because another group had a log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
 }
 
 /** Names the logs that may lose records as soon as they are restored. */

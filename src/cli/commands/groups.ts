@@ -4,19 +4,12 @@ import type { GroupSummary } from "../../client/cluster-status.ts";
 import { firstSlotOf, SLOTS } from "../../log/slot.ts";
 import { groupsIn, healthOf } from "../../wording/health.ts";
 import { progressIn, splitExplanation } from "../../wording/splits.ts";
-import { argument, command, group, groupId, option } from "../command.ts";
+import { argument, command, group, groupId } from "../command.ts";
 import { connect } from "../connect.ts";
 import { Failure, misuse } from "../failure.ts";
-import { answer, confirmByName, say } from "../output.ts";
+import { answer, say } from "../output.ts";
 import { pollMs, statusOf } from "./members.ts";
 import { groupsText, withSplits } from "./status.ts";
-
-const lossExplanation = `After a forced recovery a split can be in doubt: the new group may have served already. That mostly
-ends by itself once its nodes answer. A split is also in doubt if all new nodes have lost their storage.
-If you cancel such a split, all records that the new group has acknowledged are lost. So if one of its
-nodes has started, recover the new group there instead. Cancel only if no such node is left.
-If the doubt stays after you cancel, a member of the old group is down: replace it.
-See "A split is in doubt" in docs/guides/incidents.md.`;
 
 const ls = command({
   about: "List the groups. `timberline groups` alone does the same.",
@@ -49,17 +42,15 @@ const split = command({
 });
 
 const cancel = command({
-  about: "Cancel a split that still copies, or that is in doubt. Only the second can lose data.",
-  notes: lossExplanation,
+  about: "Cancel a split that still copies. The group keeps all its logs.",
   takes: {
     id: argument("[group]", "the id of the group that splits; needed only if several do", groupId),
-    confirm: option("--confirm <CLUSTER>", "for a split in doubt: the cluster's name, instead of typing it"),
   },
-  async run({ id, confirm }) {
+  async run({ id }) {
     const cluster = connect().timberline.cluster();
     const status = await statusOf(cluster, id);
     const open = groupsIn(status).flatMap(({ id: group, split }) =>
-      split?.step === "copying" || split?.step === "in-doubt" ? { group, ...split } : [],
+      split?.step === "copying" ? { group, ...split } : [],
     );
     const [first] = open;
     if (first === undefined)
@@ -68,18 +59,9 @@ const cancel = command({
       );
     if (open.length > 1)
       throw misuse(`Several groups split. Name one: ${open.map((one) => one.group).join(", ")}.`);
-    const { group, into, step } = first;
-    const acceptDataLoss = step === "in-doubt";
-    if (acceptDataLoss) {
-      say(
-        `${lossExplanation}\n\nGroup ${into} would be given up for good, with all that it has acknowledged.`,
-      );
-      await confirmByName(status.name, confirm);
-    }
-    await cluster.cancelSplit(into, { group, acceptDataLoss });
-    const text = acceptDataLoss
-      ? `Group ${into} is given up. Group ${group} serves the logs again once all its members know that.`
-      : `The split is cancelled, and group ${group} keeps all its logs.`;
+    const { group, into } = first;
+    await cluster.cancelSplit(into, { group });
+    const text = `The split is cancelled, and group ${group} keeps all its logs.`;
     await answer({ group, into }, () => text);
   },
 });

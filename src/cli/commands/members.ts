@@ -2,18 +2,16 @@ import { setTimeout } from "node:timers/promises";
 import type { Cluster, MembersChange } from "../../client/cluster.ts";
 import type {
   ClusterConfiguration,
-  ClusterMember,
   ClusterStatus,
   GroupSummary,
   Region,
 } from "../../client/cluster-status.ts";
-import { isProblem } from "../../client/errors.ts";
-import { groupsIn, healthOf, lacksMajority, toleranceText } from "../../wording/health.ts";
+import { groupsIn, healthOf, toleranceText } from "../../wording/health.ts";
 import { misplacedText } from "../../wording/settings.ts";
-import { argument, command, group, groupOption, option, region, regionHelp, whole } from "../command.ts";
+import { argument, command, group, groupOption, region, regionHelp, whole } from "../command.ts";
 import { connect } from "../connect.ts";
 import { Failure, misuse, sentenceOf } from "../failure.ts";
-import { answer, confirmByName, say } from "../output.ts";
+import { answer, say } from "../output.ts";
 
 /** The pause between two requests for the status while a command waits for a change, ms. */
 export const pollMs = 500;
@@ -177,74 +175,3 @@ export const transfer = command({
     await answer(leadership, ({ leader, term }) => `Node ${leader} leads now, in term ${term}.`);
   },
 });
-
-const explanation = `Only when most nodes are lost for good. If they may come back, wait for them: then nothing is lost.
-
-One node that is left goes on alone. All records that it does not have are lost, also acknowledged
-ones. The other nodes are given up. If they come back, they stop for good as soon as they can be
-reached, and what they acknowledge until then is lost. Add new nodes at once afterwards. See "When a
-majority is lost" in docs/guides/incidents.md.`;
-
-export const recover = command({
-  about: "Let one node go on alone after most others were lost for good. Loses data.",
-  notes: explanation,
-  example: "1",
-  takes: {
-    node: argument("[node]", "the survivor; without it the one with the newest log", whole(1)),
-    confirm: option("--confirm <CLUSTER>", "the cluster's name, instead of typing it"),
-    acceptUnknownSplits: option(
-      "--accept-unknown-splits",
-      "even if the node was removed, or would give up a new group; that group can lose its logs",
-    ),
-    group: groupOption,
-  },
-  async run({ node, confirm, acceptUnknownSplits, group }) {
-    const cluster = connect().timberline.cluster();
-    const status = await statusOf(cluster, group);
-    assertOneGroup(status);
-    // A node of a new group may never start, if the old group is lost.
-    const members = status.members.map((one) =>
-      one.state === "prepared" ? { ...one, state: "absent" as const } : one,
-    );
-    if (!lacksMajority({ ...status, members }))
-      throw new Failure(
-        "A majority of the nodes answers, so nothing is to be recovered. `timberline status` shows more.",
-      );
-    const survivor = survivorOf(status, node);
-    const lost = status.members.map(({ id }) => id).filter((id) => id !== survivor.id);
-    say(`${explanation}\n`);
-    say(
-      about(
-        status.group,
-        `Node ${survivor.id} (${survivor.region}) would go on alone. Given up for good: nodes ${lost.join(", ")}.`,
-      ),
-    );
-    if (status.split !== undefined && status.split.step !== "clearing") say(splitWarning(status.split.into));
-    await confirmByName(status.name, confirm);
-    const giveUp = (others: readonly number[]) =>
-      cluster.recover(survivor.id, { lost: others, acceptDataLoss: true, acceptUnknownSplits, group });
-    // The survivor may have missed the last change. All other nodes are given up in any case.
-    const recovered = await giveUp(lost).catch((error: unknown) => {
-      if (!isProblem(error, "recovery-members-differ")) throw error;
-      const { voters, outgoing, learners } = error.problem.configuration;
-      return giveUp([...new Set([...voters, ...outgoing, ...learners])].filter((id) => id !== survivor.id));
-    });
-    const where = status.group === undefined ? "" : ` --group ${status.group}`;
-    const text = `Node ${survivor.id} goes on alone, and no node may fail. Add others now: \`timberline members add REGION REGION${where}\`.`;
-    await answer(recovered, () => text);
-  },
-});
-
-const splitWarning = (into: string): string =>
-  `The split into group ${into} will be in doubt: the logs that were to move wait until it is known whether that group serves. \`timberline status\` shows it, and what to do.`;
-
-/** The chosen node, or else the node with the newest log: the highest last term, and then the most entries. */
-function survivorOf({ members }: ClusterStatus, node: number | undefined): ClusterMember {
-  const left = members.filter(({ state }) => state === "started");
-  const [newest] = left.toSorted(
-    (a, b) => (b.lastTerm ?? 0) - (a.lastTerm ?? 0) || (b.lastIndex ?? 0) - (a.lastIndex ?? 0),
-  );
-  const survivor = node === undefined ? newest : left.find(({ id }) => id === node);
-  if (survivor !== undefined) return survivor;
-  throw new Failure(node === undefined ? "No node answers." : `Node ${node} does not answer.`);
-}

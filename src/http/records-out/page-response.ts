@@ -74,7 +74,6 @@ export async function longResponse(
     while (next < whole.next) {
       const page = await follow(next);
       if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
-      if (page.tail < whole.next) throw new Error("a forced recovery lost records while they were read");
       yield pageBytes(page, asked.format, between);
       next = page.next;
     }

@@ -11,8 +11,8 @@ import type { ArchiveOptions, ArchiveParts } from "./archiver.ts";
  * scans for orphans, which a crashed leader can leave.
  *
  * Only committed entries decide what is removed. So it does no harm if a removal happens late, twice, or at a deposed leader. All
- * members must also have stored these entries. Then a member that continues alone after a forced recovery knows the same trims
- * and deletions, and asks for no removed object.
+ * members must also have stored these entries. Then a salvage finds the same trims and deletions at any
+ * member, and asks for no removed object.
  */
 export class Reclaimer {
   readonly #parts: ArchiveParts;
@@ -107,34 +107,27 @@ export class Reclaimer {
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
-    const { storage, raft, splits, intact } = this.#parts;
+    const { storage, splits, intact } = this.#parts;
     const index = this.#heldByAll();
     if (index === null) return [];
     // The term needs the row's checksum: with a term that is too high, live volumes would count as orphans.
     const term = intact(() => storage.rows(index, index, 0, 1))?.[0]?.term;
     if (term === undefined) return [];
-    const { configuration, configurationIndex } = raft.state;
-    const hasFormerNodes = configurationIndex > 0 || splits.own !== undefined;
-    const moment = { index, term, hasFormerNodes, recoveryTerm: configuration.recoveryTerm };
+    const moment = { index, term };
     const view = storage.view(index);
     const known = new Map<LogId, number>();
     const slots = splits.slotsAt(index);
     return names.filter((name) => intact(() => isObsolete(name, view, moment, known, slots)));
   }
 
-  /**
-   * The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. Or the group
-   * was split off and has not cleared: then the old group may still take the logs back, and needs their volumes. Or this node
-   * is alone after a forced recovery: it may have been silent for long, while the old nodes served and archived.
-   */
+  /** The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. */
   #heldByAll(): Index | null {
-    const { role, commitIndex, snapshot, configuration } = this.#parts.raft.state;
-    if (role.name !== "leader" || configuration.forced !== null) return null;
+    const { role, commitIndex, snapshot } = this.#parts.raft.state;
+    if (role.name !== "leader") return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
-    const cleared = this.#parts.splits.own?.steps.cleared ?? 0;
     // Before `readableIndex`, a log may lack the state that a later entry has replaced. It would seem not to exist.
-    return index < Math.max(snapshot.index, snapshot.readableIndex, cleared) ? null : index;
+    return index < Math.max(snapshot.index, snapshot.readableIndex) ? null : index;
   }
 
   #pause(): void {

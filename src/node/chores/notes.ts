@@ -31,8 +31,6 @@ export interface Notes {
   readonly counts?: readonly (readonly [string, Count])[];
   /** Since when the storage is over the mark for a split, and its size when a split would not have helped. */
   readonly large?: readonly [number, number];
-  /** The index of the configuration of which all former members have heard. */
-  readonly dismissed?: Index | undefined;
   /** Whether the deliverer has heard of all changes. */
   readonly isHeard?: boolean;
 }

@@ -81,10 +81,7 @@ export class Notifier {
     if (isRemoval || this.#isWatched !== true || this.#lookIndex !== null) this.#lookIndex = index;
   }
 
-  /**
-   * The log of the subscriptions was created at `index`. A later group then says that any log may have changed: if a forced recovery
-   * had lost that log, the group has told nothing since.
-   */
+  /** The log of the subscriptions was created at `index`. A later group then looks again whether it is watched. */
   marked(index: Index): void {
     if (!this.#isFirstGroup) this.#begin(this.#term, index);
   }

@@ -44,8 +44,8 @@ export class Founding {
   #isPulling = false;
   /** The node has all rows that it needs up to this index. */
   upTo: Index;
-  /** `given-up` is a durable promise never to be born. `absent` is the same promise, of a node that never had rows. */
-  state: FoundAnswer["state"];
+  /** `given-up` is a durable promise never to be born. */
+  state: Exclude<FoundAnswer["state"], "absent">;
 
   /** `onBirth` is called once the node's storage is that of a started node. */
   constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onBirth: () => void) {
@@ -57,12 +57,11 @@ export class Founding {
     this.#load = new Load(options);
     this.#sources = origin.members;
     this.upTo = boot.snapshot.index;
-    this.state = stateOf(boot.hardState);
+    this.state = boot.hardState.isRemoved ? "given-up" : "pulling";
   }
 
   /** Serves a call of the old group's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
-  called({ members, index, recoveryTerm }: FoundRequest, timeoutMs: number, done: () => void): void {
-    if (recoveryTerm > this.#origin.recoveryTerm) this.#giveUp();
+  called({ members, index }: FoundRequest, timeoutMs: number, done: () => void): void {
     this.#sources = members;
     if (this.upTo >= index) done();
     else this.wait(timeoutMs, done, index);
@@ -148,13 +147,11 @@ export class Founding {
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#strangers + 1 : 0;
     // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.
     const isOrphan = this.upTo === 0 && this.#strangers >= this.#sources.length;
-    // After a forced recovery, the old group's log may no longer continue the rows that are here.
-    const age = (page?.recoveryTerm ?? Number.NEGATIVE_INFINITY) - this.#origin.recoveryTerm;
-    if (isOrphan || age > 0 || (age === 0 && page?.isOver)) {
+    if (isOrphan || page?.isOver) {
       this.#giveUp();
       return false;
     }
-    if (page === null || age !== 0 || page.upTo <= this.upTo || !isUndamaged(this.upTo, page)) {
+    if (page === null || page.upTo <= this.upTo || !isUndamaged(this.upTo, page)) {
       this.#misses += 1;
       return false;
     }
@@ -189,8 +186,8 @@ export class Founding {
 
   #giveUp(): void {
     if (this.state !== "pulling") return;
-    const hardState = { currentTerm: Math.min(1, this.upTo), votedFor: null, isRemoved: true } as const;
-    this.state = stateOf(hardState);
+    const hardState = { currentTerm: 0, votedFor: null, isRemoved: true } as const;
+    this.state = "given-up";
     this.#removeRows(hardState);
     this.#endWaits();
   }
@@ -214,12 +211,6 @@ export class Founding {
 /** Whether a page is as its source has sent it, in answer to a pull after this index. */
 const isUndamaged = (after: Index, page: Pulled): boolean =>
   page.entries.every(isIntact) && page.checksum === pageChecksum(after, page);
-
-/** The state of an unborn node. One that gives up removes its rows, so its term notes whether it had any. */
-function stateOf({ isRemoved, currentTerm }: HardState): Founding["state"] {
-  if (!isRemoved) return "pulling";
-  return currentTerm > 0 ? "given-up" : "absent";
-}
 
 /** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the birth. */
 function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {

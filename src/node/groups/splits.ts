@@ -1,7 +1,6 @@
-import { ALIASES_LOG, GROUPS_LOG, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../log/slot.ts";
 import { type Cut, isStep, NEVER, type Split, splitsIn } from "../../log/splits.ts";
-import { sourceOf } from "../../log/state.ts";
 import type { LogId } from "../../log/types.ts";
 import type { Life } from "../../log/view.ts";
 import type { Identity } from "../../raft/configuration.ts";
@@ -12,7 +11,6 @@ import { type Entry, type Index, toIndex } from "../../raft/types.ts";
 import type { Intact, Storage } from "../../storage/contract.ts";
 import { toLogEntry } from "../../storage/row.ts";
 import type { Pulled, PullQuery, Query, Request } from "../../transport/protocol.ts";
-import type { Plan } from "../../transport/status.ts";
 
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
@@ -74,30 +72,18 @@ export class Splits {
     if (mayBeLost || append.some(hasStep) || snapshot?.rows.some(hasStep)) this.#known = undefined;
   }
 
-  /** The slots of the group after the entry at `index`. The slots of a split in doubt are left out. */
+  /** The slots of the group after the entry at `index`. */
   slotsAt(index: Index): Slots {
     let slots = this.#first;
-    if (this.isDamaged || (this.own?.steps.cancelled ?? NEVER) <= index)
-      return { ...slots, until: slots.from };
-    for (const split of this.all) {
-      const isGone =
-        (split.steps.split <= index || this.isInDoubt(split, index)) && split.steps.cancelled > index;
-      if (isGone && split.at > slots.from && split.at < slots.until) slots = { ...slots, until: split.at };
-    }
+    if (this.isDamaged) return { ...slots, until: slots.from };
+    for (const { at, steps } of this.all)
+      if (steps.split <= index && at > slots.from && at < slots.until) slots = { ...slots, until: at };
     return slots;
   }
 
-  /** The slots as of `index`, with those of an open split. Until the release they may come back, and the new group removes no volume. */
-  keptAt(index: Index): Slots {
-    const open = this.openAt(index);
-    return open === null ? this.slotsAt(index) : this.#before(open);
-  }
-
-  /** Whether the group's slots may differ between two indexes. A forced recovery takes slots away at all indexes of an open split. */
+  /** Whether the group's slots may differ between two indexes. */
   changeIn(after: Index, upTo: Index): boolean {
-    const isRecovered =
-      this.#raft.state.configurationIndex > after && this.all.some((split) => this.isInDoubt(split, after));
-    return this.isDamaged || isRecovered || this.slotsAt(after).until !== this.slotsAt(upTo).until;
+    return this.isDamaged || this.slotsAt(after).until !== this.slotsAt(upTo).until;
   }
 
   /** The last index that is known to be committed. A node that has started again may know no commit, but a release proves one. */
@@ -108,23 +94,10 @@ export class Splits {
     return index;
   }
 
-  /** All splits in the log, for the guard of a forced recovery. */
-  get plans(): readonly Plan[] {
-    const { committedTo } = this;
-    return this.all.map(({ at, recoveryTerm, steps }) => {
-      const end = Math.min(steps.abandoned, steps.cancelled);
-      return { at, recoveryTerm, isUnsure: end !== NEVER && end > committedTo };
-    });
-  }
-
   /** What Workers learn of the splits. Only committed steps count. */
   get cuts(): readonly Cut[] {
     const { committedTo } = this;
-    return this.all.flatMap(({ at, regions, recoveryTerm, steps }): readonly Cut[] => {
-      const cut = { at, regions, ...(recoveryTerm > 0 && { recoveryTerm }) };
-      if (steps.cancelled <= committedTo) return [{ ...cut, isCancelled: true }];
-      return steps.split <= committedTo ? [cut] : [];
-    });
+    return this.all.flatMap(({ at, regions, steps }) => (steps.split <= committedTo ? { at, regions } : []));
   }
 
   /** The group's own split that is neither released nor cancelled as of `index`. There is at most one. */
@@ -137,8 +110,7 @@ export class Splits {
   /** The split after which this group still holds logs of the other group, and may delete them. */
   get uncleared(): Split | null {
     const isDue = ({ at, steps }: Split): boolean =>
-      Math.min(steps.cleared, steps.cancelled) === NEVER &&
-      (at === this.#first.from || steps.released !== NEVER);
+      steps.cleared === NEVER && (at === this.#first.from || steps.released !== NEVER);
     return this.all.find(isDue) ?? null;
   }
 
@@ -153,54 +125,18 @@ export class Splits {
     return toIndex(own === undefined ? 0 : own.steps.split + 1);
   }
 
-  /**
-   * Whether a forced recovery came between the plan and its end. Entries may then be lost, so only the nodes of the new group can
-   * tell whether it serves. A later release does not end the doubt at an earlier `index`.
-   */
-  isInDoubt(split: Split, index = this.#raft.state.lastIndex): boolean {
-    const isOpen = split.at > this.#first.from && split.steps.released > index;
-    return isOpen && split.recoveryTerm !== this.#raft.state.configuration.recoveryTerm;
-  }
-
-  /**
-   * Why the group can't serve a request as of `index`, by the slots that the request names. Null: it can. While a split is in
-   * doubt, no group is known for its slots. Then the request fails as in a group without a leader.
-   */
-  refusal(request: Request, index: Index): "moved" | "not-leader" | "unreadable" | null {
+  /** Why the group can't serve a request as of `index`, by the slots that the request names. Null: it can. */
+  refusal(request: Request, index: Index): "moved" | "unreadable" | null {
     if (request.kind === "query" && isForRepair(request.query)) return null;
     if (this.isDamaged) return "unreadable";
-    const slots = request.kind === "commands" && request.isRepair ? this.keptAt(index) : this.slotsAt(index);
-    if (isWhole(slots)) return null;
-    const unsure = this.all.find(
-      (split) => this.isInDoubt(split, index) && Math.min(split.steps.split, split.steps.cancelled) > index,
-    );
-    if (isForeign(request, slots))
-      return unsure && !isForeign(request, this.#before(unsure)) ? "not-leader" : "moved";
-    return unsure && needsAllSlots(request) ? "not-leader" : null;
-  }
-
-  /** The slots of the group before one of its own splits. */
-  #before(split: Split): Slots {
-    const earlier = this.all.filter(
-      ({ at, steps }) => at > split.at && steps.split < split.steps.planned && steps.cancelled === NEVER,
-    );
-    return { ...this.#first, until: Math.min(this.#first.until, ...earlier.map(({ at }) => at)) };
+    const slots = this.slotsAt(index);
+    return !isWhole(slots) && isForeign(request, slots) ? "moved" : null;
   }
 
   /** The next committed rows for a node of a new group, up to the step `split` at most. Throws `StorageError`. */
   pulled({ at, after, bytesMax, isSpare }: PullQuery, upTo: Index): Pulled {
-    const { recoveryTerm } = this.#raft.state.configuration;
     const split = this.openAt(upTo);
-    const nothing = {
-      kind: "pulled",
-      recoveryTerm,
-      entries: [],
-      upTo: after,
-      leader: null,
-      checksum: 0,
-    } as const;
-    if (this.all.some((one) => one.at === at && one.steps.cleared !== NEVER))
-      return { ...nothing, isOver: true, isCleared: true };
+    const nothing = { kind: "pulled", entries: [], upTo: after, leader: null, checksum: 0 } as const;
     // A node that lacks the plan proves no end.
     if (split?.at !== at) return { ...nothing, isOver: this.all.some((one) => one.at === at) };
     // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
@@ -210,7 +146,8 @@ export class Splits {
     if (after >= end || !mayGive) return { ...nothing, isOver: false };
     const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, pulledRowsMax);
     const reached = rows.at(-1)?.index ?? end;
-    const entries = rows.filter(this.#isNeededIn({ from: at, until: this.#before(split).until }, upTo));
+    const moving = { from: at, until: this.slotsAt(split.steps.planned).until };
+    const entries = rows.filter(this.#isNeededIn(moving, upTo));
     const leader = reached === split.steps.split ? split.leader : null;
     const page = { entries, upTo: reached, leader };
     return { ...nothing, ...page, checksum: pageChecksum(after, page), isOver: false };
@@ -254,18 +191,6 @@ export class Splits {
 export function pageChecksum(after: Index, page: Pick<Pulled, "entries" | "upTo" | "leader">): number {
   const words = [after, page.upTo, page.leader ?? 0, ...page.entries.map(({ index }) => index)];
   return crc32c(new Uint8Array(new Float64Array(words).buffer));
-}
-
-/**
- * Whether a request can go wrong if its group does not know which slots it has. The source of a fork may have any slot. Limits and
- * the log of the subscriptions must reach every group, and their writers begin with a `create`.
- */
-function needsAllSlots(request: Request): boolean {
-  if (request.kind === "query") return !("name" in request.query) && request.query.kind !== "pull";
-  if (request.kind !== "command") return false;
-  const { command } = request;
-  const isForAll = command.kind === "create" && [SUBSCRIPTIONS_LOG, TENANTS_LOG].includes(command.name);
-  return isForAll || sourceOf(command) !== undefined;
 }
 
 /** Whether a query asks for the copy of a damaged row. It needs no slots, and the asker may be the node that must tell them. */

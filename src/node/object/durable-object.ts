@@ -265,7 +265,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   /** `signal` aborts if the client hangs up, or if the Worker has waited long enough. */
   async #call(body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    const { request, timeoutMs, forwarded, knownIndex, knownRecoveryTerm: recoveryTerm } = decodeCall(body);
+    const { request, timeoutMs, forwarded, knownIndex } = decodeCall(body);
     const arrivedAt = Date.now();
     const answer = await new Promise<Answer>((resolve) => {
       const giveUp = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
@@ -275,7 +275,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
     const line = servedLine(request, answer, service);
     if (line !== null) console.log(line);
-    const members = knownIndex === null ? null : this.#node.membersAfter({ recoveryTerm, index: knownIndex });
+    const members = knownIndex === null ? null : this.#node.membersAfter(knownIndex);
     return encodeReply({ answer, members, arrivedAt, groups: this.#node.identity?.groups });
   }
 

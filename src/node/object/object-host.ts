@@ -122,7 +122,7 @@ export class ObjectHost implements Host {
     answer: (answer: Answer | null) => void,
   ): void {
     const { guard, counters } = this.#parts;
-    counters.until(askNode(link, request, { ...terms, knownIndex: null, knownRecoveryTerm: 0 })).then(
+    counters.until(askNode(link, request, { ...terms, knownIndex: null })).then(
       (reply) => guard(() => answer(reply.answer)),
       () => guard(() => answer(null)),
     );

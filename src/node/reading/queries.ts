@@ -1,6 +1,6 @@
 import { appSnapshotOf, storedQuotas } from "../../log/documents.ts";
 import { decodeLogEntry } from "../../log/entry-codec.ts";
-import { allSlots, hasSlot, holds, isWhole, movedTo, type Slots, slotOf } from "../../log/slot.ts";
+import { allSlots, holds, isWhole, movedTo, type Slots } from "../../log/slot.ts";
 import { isIncomplete } from "../../log/state.ts";
 import type { Span } from "../../log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
@@ -168,17 +168,16 @@ function describe({ life, tail: end }: LogHead): Description {
 }
 
 function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, slots: Slots): Logs {
-  const { prefix, after, forksOf, onlyGuests } = query;
+  const { prefix, after, forksOf } = query;
   const limit = Math.min(query.limit, LOGS_MAX);
   const contains = query.contains.toLowerCase();
   const scanned =
     forksOf === null
-      ? storage.names({ prefix, after, limit: contains === "" && !onlyGuests ? limit : SCANNED_MAX, upTo })
+      ? storage.names({ prefix, after, limit: contains === "" ? limit : SCANNED_MAX, upTo })
       : forkNames(forksOf, view, storage, upTo).filter(
           (name) => name.startsWith(prefix) && name > (after ?? ""),
         );
-  const isAsked = (name: string): boolean =>
-    name.toLowerCase().includes(contains) && !(onlyGuests && hasSlot(slots, slotOf(name)));
+  const isAsked = (name: string): boolean => name.toLowerCase().includes(contains);
   const names = scanned.filter(isAsked).slice(0, limit);
   const isCut = names.length === limit || (forksOf === null && scanned.length === SCANNED_MAX);
   const next = (names.length === limit ? names : scanned).at(-1) ?? null;

@@ -87,7 +87,7 @@ export class Replica {
     if (this.#splits.isDamaged && !isForRepair(query)) return null;
     return this.#intact(() => {
       if (query.kind === "pull") return this.#splits.pulled(query, upTo);
-      const slots = query.kind === "archived" ? this.#splits.keptAt(upTo) : this.#splits.slotsAt(upTo);
+      const slots = this.#splits.slotsAt(upTo);
       return resultOf(query, this.#storage, upTo, this.#cache, slots, this.#reading(upTo));
     });
   }

@@ -5,12 +5,10 @@ import type { Index, NodeId, Term } from "../../raft/types.ts";
 import type { Pace } from "../../transport/pace.ts";
 import type {
   Answer,
-  DismissRequest,
   Failure,
   FailureReason,
   FoundRequest,
   QueryRequest,
-  RecoverRequest,
   Request,
 } from "../../transport/protocol.ts";
 import type { Notifier } from "../chores/notifier.ts";
@@ -101,10 +99,10 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
 }
 
 /** Requests that only the leader can serve. */
-export type LeaderRequest = Exclude<MemberRequest, QueryRequest | RecoverRequest>;
+export type LeaderRequest = Exclude<MemberRequest, QueryRequest>;
 
 /** Requests for a node that takes part in its group. */
-export type MemberRequest = Exclude<Request, FoundRequest | DismissRequest>;
+export type MemberRequest = Exclude<Request, FoundRequest>;
 
 /** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */
 const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {

@@ -80,8 +80,7 @@ function serveAs(
   beganAt?: number,
 ): Answer | null {
   const { lastIndex } = parts.raft.state;
-  const cut = parts.splits.openAt(lastIndex)?.at;
-  const home = { slots: parts.splits.slotsAt(lastIndex), slot: shares[0]?.caller.slot, cut };
+  const home = { slots: parts.splits.slotsAt(lastIndex), slot: shares[0]?.caller.slot };
   const decision = parts.intact(() => decide(command, parts.logs, parts.host.now(), beganAt, home));
   if (decision === null) return failAll(parts, "unreadable", shares);
   if (decision.kind === "propose") return propose(parts, command.name, decision, shares);

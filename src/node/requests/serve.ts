@@ -1,6 +1,4 @@
 import { isOvertaken } from "../../log/decide.ts";
-import { ALIASES_LOG, systemLogs } from "../../log/limits.ts";
-import { isWhole } from "../../log/slot.ts";
 import type { Command } from "../../log/types.ts";
 import type { MembersChange } from "../../raft/membership.ts";
 import { type NodeId, toIndex } from "../../raft/types.ts";
@@ -9,7 +7,6 @@ import type {
   Carried,
   CommandRequest,
   CommandsRequest,
-  RecoverRequest,
   Request,
   SplitRequest,
 } from "../../transport/protocol.ts";
@@ -57,14 +54,11 @@ function serve(parts: MemberParts, request: MemberRequest, context: RequestConte
   const { raft } = parts;
   const { ticket } = context;
   if (needsLeader(request)) {
-    if (request.kind !== "recover") raft.tickForRequest(parts.now());
+    raft.tickForRequest(parts.now());
     raft.wake(parts.now());
   }
-  // A recovery would give up the good copies of a damaged step.
-  const needsSteps = request.kind === "split" || request.kind === "recover";
-  if (needsSteps && parts.splits.isDamaged) ticket.answer(failure(parts, "unreadable"));
+  if (request.kind === "split" && parts.splits.isDamaged) ticket.answer(failure(parts, "unreadable"));
   else if (request.kind === "query") serveQuery(parts, request, context);
-  else if (request.kind === "recover") serveRecovery(parts, request, ticket);
   else if (raft.state.role.name !== "leader") handOn(parts, request, context, ticket);
   else lead(parts, request, context);
 }
@@ -125,30 +119,10 @@ function serveWrite(
     parts.write();
   };
   if (quotas === null) ticket.answer(failure(parts, "unreadable"));
-  else if (mayHideFork(parts, request, commands)) ticket.answer(failure(parts, "not-leader"));
   else if (quotas === "counting") awaitTurn(parts, request.tenant ?? "", ticket, () => parts.enter(again));
   else if (lacksDate(parts, request, commands)) ticket.answer(failure(parts, "undated"));
   else if (request.kind === "command") serveCommand(parts, request.command, request, quotas, ticket);
   else serveCommands(parts, request, quotas, ticket);
-}
-
-/** For how long after a forced recovery no name gets its first log or alias, ms. */
-const aliasRepairMs = 5_000;
-
-/** Whether a request may take a name whose alias a forced recovery has lost. The Worker is just writing such aliases again. */
-function mayHideFork(
-  { raft, host, logs, splits, intact }: MemberParts,
-  request: CommandRequest | CommandsRequest,
-  commands: readonly Command[],
-): boolean {
-  const { configuration, lastIndex } = raft.state;
-  const { forced } = configuration;
-  if (forced === null || Math.abs(host.now() - forced.timestamp) >= aliasRepairMs) return false;
-  if (isWhole(splits.slotsAt(lastIndex)) || "isRepair" in request) return false;
-  return commands.some(({ kind, name }) => {
-    if (systemLogs.includes(name)) return kind === "document" && name === ALIASES_LOG;
-    return (kind === "create" || kind === "restore") && intact(() => logs.life(name)) === null;
-  });
 }
 
 /** How long a call may be on its way, ms: far longer than the platform tries to deliver it. */
@@ -194,7 +168,7 @@ function serveMembers(parts: MemberParts, change: MembersChange, ticket: Ticket)
 function serveSplit(parts: MemberParts, { cancel }: SplitRequest, ticket: Ticket): void {
   const { splitter, raft } = parts;
   const before = raft.state.lastIndex;
-  const at = cancel === undefined ? splitter.plan() : splitter.cancel(cancel.at, cancel.acceptsLoss);
+  const at = cancel === undefined ? splitter.plan() : splitter.cancel(cancel);
   const { lastIndex, currentTerm } = raft.state;
   if (at === "not-leader") {
     ticket.answer(failure(parts, at));
@@ -204,17 +178,4 @@ function serveSplit(parts: MemberParts, { cancel }: SplitRequest, ticket: Ticket
     typeof at === "number" ? { kind: "split", at } : { kind: "split-refused", reason: at };
   if (lastIndex > before) awaitEntry(parts, lastIndex, currentTerm, answer, ticket);
   else confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
-}
-
-/** Continues without the other members, which are given up. The operator finds a line about it in the log. */
-function serveRecovery(parts: MemberParts, { lost, sentAt }: RecoverRequest, ticket: Ticket): void {
-  const begun = parts.raft.recover(lost, parts.host.now(), parts.now(), sentAt);
-  const { configuration, configurationIndex, id } = parts.raft.state;
-  if (typeof begun === "string") {
-    ticket.answer({ kind: "recover-refused", reason: begun, configuration, configurationIndex });
-    return;
-  }
-  console.error(`node ${id} continues as the only voter; given up: nodes ${lost.join(", ")}`);
-  const answer = { kind: "members", configuration, configurationIndex } as const;
-  awaitEntry(parts, begun.index, begun.term, answer, ticket);
 }

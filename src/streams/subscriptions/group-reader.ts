@@ -29,11 +29,6 @@ export class GroupReader {
     return this.#backing.groups;
   }
 
-  /** See `Backing.cancellations`. */
-  get cancellations(): number {
-    return this.#backing.cancellations;
-  }
-
   /** How many groups a look must be ready for. A group that has not answered yet may name many more. */
   get groupsAtMost(): number {
     const { groups } = this;

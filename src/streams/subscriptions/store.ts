@@ -44,7 +44,7 @@ export class Store {
   async markGroups(): Promise<void> {
     const mark = (group: number) => this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, group);
     await inEach(
-      () => this.#backing,
+      () => this.#backing.groups,
       async (group) => (group === 0 && this.#hasLog ? null : mark(group)),
     );
     this.#hasLog = true;
@@ -154,8 +154,6 @@ function isEqual(a: Uint8Array, b: Uint8Array): boolean {
 export interface Backing {
   /** The groups that are known so far, in order. Each answer may name more. It may be read once a query was answered. */
   readonly groups: readonly number[];
-  /** As `Roster.cancellations`. */
-  readonly cancellations: number;
   /**
    * Sends a command to the group of its log; for a system log, to `group`. `carried` names the tenant whose share and limits apply
    * to the command. Throws the problems of `Router`.
@@ -178,15 +176,12 @@ export function backingOf(api: Api, name: string, begin: () => Call): Backing {
     const call = begin();
     first = await api.directory.resolve(call, name);
     const cluster = group === 0 ? first : known().find((one) => firstSlotOf(one.name) === group);
-    if (cluster === undefined) throw new Problem("no-leader", "A split was cancelled meanwhile.");
+    if (cluster === undefined) throw new Error(`no group is known at the slot ${group}`);
     return { api, call, cluster };
   };
   return {
     get groups() {
       return known().map((group) => firstSlotOf(group.name));
-    },
-    get cancellations() {
-      return api.roster.cancellations;
     },
     async command<C extends Command>(command: C, carried?: Carried, group = 0) {
       const { call, cluster } = await visit(group);

@@ -49,7 +49,7 @@ export class StreamLookup {
    * asked for the missing names, also the groups that the answers have named.
    */
   async #ends(tenant: string, paths: readonly string[]): Promise<Pick<Look, "ends" | "gap">> {
-    const { groups, cancellations } = this.#reader;
+    const { groups } = this.#reader;
     const ends = new Map<string, StreamEnds>();
     const homeOf = (slot: number) => groups.findLast((group) => group <= slot);
     const homes = paths.map((path) => (groups.length === 1 ? 0 : homeOf(slotOf(path))));
@@ -58,9 +58,7 @@ export class StreamLookup {
       return this.#addEnds(tenant, names, group, ends);
     });
     const elsewhere = await this.#inEachGroup((group) => {
-      // After a cancelled split, a group may have a stream that it did not have when it was asked.
-      const isCancelled = this.#reader.cancellations !== cancellations;
-      const names = paths.filter((path, at) => !ends.has(path) && (isCancelled || homes[at] !== group));
+      const names = paths.filter((path, at) => !ends.has(path) && homes[at] !== group);
       return this.#addEnds(tenant, names, group, ends);
     });
     const problem = atHome ?? elsewhere;
@@ -112,7 +110,7 @@ export class StreamLookup {
   }
 
   async #inEachGroup(work: (group: number) => Failed): Failed {
-    const problems = await inEach(() => this.#reader, work);
+    const problems = await inEach(() => this.#reader.groups, work);
     return problems.find((problem) => problem !== undefined);
   }
 

@@ -3,7 +3,6 @@ import { type Part, partsOf } from "../../../src/backup/parts.ts";
 import { pack } from "../../../src/log/packed.ts";
 import { encodeRecords } from "../../../src/log/records.ts";
 import { archiveByDefault, keepAll } from "../../../src/log/state.ts";
-import { toIndex } from "../../../src/raft/types.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
@@ -31,7 +30,7 @@ async function partsIn(response: Response): Promise<readonly Part[]> {
 describe("a backup", () => {
   test("has a head, the rows and an end, at the newest index", async () => {
     const [head, rows, end] = await backup();
-    expect(head).toEqual({ kind: "head", cluster: "main", since: expect.any(Number), recoveryTerm: 0 });
+    expect(head).toEqual({ kind: "head", cluster: "main", since: expect.any(Number) });
     expect(rows).toMatchObject({ kind: "rows", after: 0, upTo: 2, entries: [{ index: 1 }, { index: 2 }] });
     expect(end).toEqual({ kind: "end", index: 2, at: api.now, slots: { from: 0, until: 0x1_0000 } });
   });
@@ -80,80 +79,6 @@ describe("a backup", () => {
     const [first, ...later] = asked.filter(({ query }) => query.kind === "rows");
     expect(first).toMatchObject({ consistency: "linearizable" });
     expect(later.at(-1)).toMatchObject({ consistency: "local", minIndex: 6 });
-  });
-
-  test("breaks off if a majority is lost meanwhile, with nothing of the survivor after what others had", async () => {
-    const large = Array.from({ length: 3 }, () => ({ data: "x".repeat(900_000) }));
-    for (const record of large) await api.appendRecords("a", record);
-    const ask = api.nodes.ask.bind(api.nodes);
-    let pages = 0;
-    vi.spyOn(api.nodes, "ask").mockImplementation(async (address, request, options) => {
-      const reply = await ask(address, request, options);
-      if (request.kind !== "query" || request.query.kind !== "rows" || ++pages < 3) return reply;
-      const members = [{ id: 3, region: "apac" }];
-      return { ...reply, members: { members, configurationIndex: toIndex(1), recoveryTerm: 9 } };
-    });
-    const { body } = await api.request("GET", "/v1/clusters/main/backup");
-    const parts: Part[] = [];
-    const read = async (): Promise<void> => {
-      for await (const part of partsOf(body as unknown as AsyncIterable<Uint8Array>)) parts.push(part);
-    };
-    await expect(read()).rejects.toThrow("lost entries");
-    expect(pages).toBe(3);
-    const reached = parts.flatMap((part) => (part.kind === "rows" ? part.upTo : []));
-    expect(reached.at(-1)).toBeLessThan(5);
-    // The head tells a client that it must not continue its old file.
-    expect((await backup())[0]).toMatchObject({ kind: "head", recoveryTerm: 9 });
-  });
-
-  test("breaks off if a majority is lost between its first page and its head", async () => {
-    await api.appendRecords("a", { data: "x" });
-    const ask = api.nodes.ask.bind(api.nodes);
-    const members = { members: [{ id: 1, region: "wnam" }], configurationIndex: toIndex(1), recoveryTerm: 9 };
-    vi.spyOn(api.nodes, "ask").mockImplementation(async (address, request, options) => {
-      const reply = await ask(address, request, options);
-      return request.kind === "command" ? { ...reply, members } : reply;
-    });
-    const response = await api.request("GET", "/v1/clusters/main/backup");
-    await expect(response.arrayBuffer()).rejects.toThrow("lost entries");
-  });
-
-  test("breaks off at once if the survivor of a lost majority has no further rows", async () => {
-    for (let count = 0; count < 3; count++) await api.appendRecords("a", { data: "x".repeat(900_000) });
-    const ask = api.nodes.ask.bind(api.nodes);
-    let pages = 0;
-    vi.spyOn(api.nodes, "ask").mockImplementation(async (address, request, options) => {
-      if (request.kind !== "query" || request.query.kind !== "rows" || ++pages < 2)
-        return ask(address, request, options);
-      if (pages > 2) throw new Error("asked again");
-      const index = toIndex(request.query.after - 1);
-      const answer = {
-        kind: "result",
-        result: { kind: "rows", entries: [], upTo: index, isArchived: false },
-        index,
-      };
-      const members = {
-        members: [{ id: 3, region: "apac" }],
-        configurationIndex: toIndex(1),
-        recoveryTerm: 9,
-      };
-      return { answer, members } as Awaited<ReturnType<typeof ask>>;
-    });
-    const response = await api.request("GET", "/v1/clusters/main/backup");
-    await expect(response.arrayBuffer()).rejects.toThrow("lost entries");
-  });
-
-  test("breaks off if a cancelled split gives slots back", async () => {
-    for (let count = 0; count < 2; count++) await api.appendRecords("a", { data: "x".repeat(900_000) });
-    const ask = api.nodes.ask.bind(api.nodes);
-    vi.spyOn(api.nodes, "ask").mockImplementationOnce(async (address, request, options) => {
-      const reply = await ask(address, request, options);
-      if (reply.answer.kind === "result")
-        Object.assign(reply.answer.result, { slots: { from: 0, until: 1 } });
-      return reply;
-    });
-    const response = await api.request("GET", "/v1/clusters/main/backup");
-    await expect(response.arrayBuffer()).rejects.toThrow("a split was cancelled");
   });
 
   test("does not go on beyond its end", async () => {

@@ -364,7 +364,7 @@ describe("the status of a cluster", () => {
       },
       configuration: {
         ...{ index: 0, state: "stable", fault_tolerance: 1 },
-        ...{ voters: [1, 2, 3], outgoing: [], learners: [], leaving: [], forced: null },
+        ...{ voters: [1, 2, 3], outgoing: [], learners: [], leaving: [] },
       },
       members: [
         { ...member(1, "wnam"), ...started, role: "follower", ...follows },

@@ -23,7 +23,7 @@ async function programFor(api: Harness): Promise<Program> {
   return new Program(tmpdir(), { TIMBERLINE_URL: `http://127.0.0.1:${port}`, NO_COLOR: "1" });
 }
 
-test("the command line names the group with trouble, and recovers only a group that is named", async () => {
+test("the command line names the group with trouble", async () => {
   const api = await fourGroups();
   const program = await programFor(api);
   stop(api, "main~8", 1, 3);
@@ -31,34 +31,8 @@ test("the command line names the group with trouble, and recovers only a group t
   expect(stdout).toMatch(/^main {2}4 groups {2}Group 8: Only 1 of 3 nodes answers/);
   expect(stdout).toMatch(/^8 +none +1 +can't append +1 \(wnam\), 3 \(weur\)/m);
   expect((await program.run("doctor")).stdout).toMatch(/wrong +nodes +Group 8: Only 1 of 3/);
-  const recover = (...more: readonly string[]) => program.run("recover", "--confirm", "main", ...more);
-  expect(await recover()).toMatchObject({ code: 2, stderr: expect.stringContaining("--group: 0, 4, 8, c") });
-  const recovered = await recover("--group", "8");
-  expect(recovered.stdout).toContain("members add REGION REGION --group 8");
   const groups = (await program.run("groups", "--json")).stdout.trimEnd().split("\n");
-  expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, 2, 1].map((leader) => ({ leader })));
-});
-
-test("`recover` does not count nodes that have not started, because they may never do that", async () => {
-  const api = await fourGroups();
-  const status = api.nodes.status.bind(api.nodes);
-  vi.spyOn(api.nodes, "status").mockImplementation(async (to) => {
-    const found = await status(to);
-    return found && to.cluster === "main~8" && to.id !== 2 ? { ...found, phase: "prepared" } : found;
-  });
-  api.nodes.leaders.set("main~8", null);
-  const recovered = await (await programFor(api)).run("recover", "--group", "8", "--confirm", "main");
-  expect(recovered).toMatchObject({ code: 0, stdout: expect.stringContaining("Node 2 goes on alone") });
-});
-
-test("`recover` works at a survivor that has missed the last change", async () => {
-  const api = await fourGroups();
-  api.nodes.down.add("main~8/3");
-  await api.sendJson("POST", "/v1/clusters/main/members?group=8", { add: [{ region: "oc" }], remove: [1] });
-  api.nodes.down.clear();
-  stop(api, "main~8", 2, 4);
-  const recovered = await (await programFor(api)).run("recover", "--group", "8", "--confirm", "main");
-  expect(recovered).toMatchObject({ code: 0, stdout: expect.stringContaining("Node 3 goes on alone") });
+  expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, null, 1].map((leader) => ({ leader })));
 });
 
 test("`members move` replaces a region in all groups, and a second run does what the first could not", async () => {
@@ -75,21 +49,11 @@ test("`members move` replaces a region in all groups, and a second run does what
   expect((await api.send("GET", "/v1/clusters/main")).json.groups).toMatchObject(Array(4).fill({ members }));
 });
 
-test("`recover` tells of a split that will be in doubt, and `groups cancel` asks before it gives that split up", async () => {
+test("`groups cancel` cancels a split only while it copies", async () => {
   const api = await fourGroups();
   const program = await programFor(api);
   const split = { at: 0xa000, regions: ["oc"], since: 0, waitsFor: [1] };
-  report(api, "main~8", {
-    split: { ...split, step: "founding" },
-    plans: [{ at: split.at, recoveryTerm: 0, isUnsure: false }],
-  });
-  stop(api, "main~8", 1, 3);
-  const recovered = await program.run("recover", "--group", "8", "--confirm", "main");
-  expect(recovered).toMatchObject({
-    code: 0,
-    stderr: expect.stringContaining("The split into group a will be in doubt"),
-  });
-  report(api, "main~8", { split: { ...split, step: "in-doubt" } });
+  report(api, "main~8", { split: { ...split, step: "founding" } });
   const askNode = api.nodes.ask.bind(api.nodes);
   const cancelled = { answer: { kind: "split", at: split.at }, members: null } as const;
   const ask = vi
@@ -98,16 +62,17 @@ test("`recover` tells of a split that will be in doubt, and `groups cancel` asks
       request.kind === "split" ? cancelled : askNode(to, request, asked),
     );
   expect(await program.run("groups", "cancel")).toMatchObject({
-    code: 2,
-    stderr: expect.stringMatching(/Group a would be given up.*Nothing was done/s),
+    code: 1,
+    stderr: expect.stringContaining("a split only goes forward"),
   });
   expect(ask).not.toHaveBeenCalled();
-  expect(await program.run("groups", "cancel", "--confirm", "main")).toMatchObject({
+  report(api, "main~8", { split: { ...split, step: "copying" } });
+  expect(await program.run("groups", "cancel")).toMatchObject({
     code: 0,
-    stdout: "Group a is given up. Group 8 serves the logs again once all its members know that.\n",
+    stdout: "The split is cancelled, and group 8 keeps all its logs.\n",
   });
   expect(ask.mock.lastCall?.slice(0, 2)).toMatchObject([
     { cluster: "main~8" },
-    { kind: "split", cancel: { at: split.at, acceptsLoss: true } },
+    { kind: "split", cancel: split.at },
   ]);
 });

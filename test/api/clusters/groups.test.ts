@@ -115,16 +115,6 @@ test("leadership, members and a crash concern only the group that is named", asy
   expect(abort.mock.calls).toMatchObject([[{ cluster: "main~c", id: 2 }]]);
 });
 
-test("a group without a majority is recovered, even if no node of the first group answers", async () => {
-  const api = await fourGroups();
-  stop(api, "main", 1, 2, 3);
-  stop(api, "main~8", 1, 3);
-  const body = { lost: [1, 3], accept_data_loss: true };
-  const recovered = await api.sendJson("POST", `${cluster}/members/2/recover?group=8`, body);
-  expect(recovered).toMatchObject({ status: 200, json: { configuration: { voters: [2] } } });
-  expect((await api.send("PUT", `/v1/logs/${logIn("8")}`)).status).toBe(201);
-});
-
 test("the cluster is ready only if each group has a leader", async () => {
   const api = await fourGroups();
   expect((await api.sibling().send("GET", "/readyz")).status).toBe(200);

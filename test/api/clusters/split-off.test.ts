@@ -9,7 +9,7 @@ import { report, stop } from "./four-groups.ts";
 
 const cluster = "/v1/clusters/main";
 const regions = ["oc", "apac", "eeur"];
-const origin = { group: "main", index: toIndex(1), recoveryTerm: 0, members: [] };
+const origin = { group: "main", index: toIndex(1), members: [] };
 const nodesAt = (at: number) => clusterOf(groupNameAt("main", at), regions).members;
 
 /** A new isolate of `main`, from which group 8 has split off, and from that group c. Only group 8 knows of c. */
@@ -35,19 +35,13 @@ test("a new isolate finds the groups of all generations, in their own regions", 
   expect(await api.sibling().send("GET", "/readyz")).toMatchObject(problem(503, "no-leader"));
 });
 
-test("a group is recovered while none of its ancestors has a leader", async () => {
+test("a group is found while none of its ancestors has a leader", async () => {
   const api = await afterSplits();
   for (const group of ["main", "main~8", "main~c"]) stop(api, group, 1, 3);
   expect((await api.sibling().send("GET", `${cluster}?group=c`)).json).toMatchObject({
     group: "c",
     leader: null,
   });
-  api.nodes.loseStorage("main~c/1");
-  api.nodes.down.delete("main~c/1");
-  const body = { lost: [1, 3], accept_data_loss: true };
-  expect((await api.sendJson("POST", `${cluster}/members/2/recover?group=c`, body)).status).toBe(200);
-  const sign = await api.nodes.status({ cluster: "main~c", id: 1, region: "oc" });
-  expect(sign?.configuration.voters).toEqual([2]);
 });
 
 test("a node that hangs takes no time from the groups that have split off", async () => {
@@ -114,14 +108,4 @@ test("the list of clusters tells their first groups, and asks only for the catal
   const { clusters } = (await api.sibling().send("GET", "/v1/clusters")).json;
   expect(clusters.map(({ groups }: { groups?: number }) => groups)).toEqual([undefined, 16]);
   expect([...api.nodes.touched.keys()]).toEqual(["main/1"]);
-});
-
-test("a split in doubt is cancelled only by a request that accepts the loss", async () => {
-  const api = await afterSplits();
-  const answer = { kind: "split-refused", reason: "in-doubt" } as const;
-  const ask = vi.spyOn(api.nodes, "ask").mockResolvedValue({ answer, members: null });
-  const detail = expect.stringContaining("accept_data_loss=true");
-  const refused = await api.send("DELETE", `${cluster}/groups/c/splits/e`);
-  expect(refused).toMatchObject(problem(409, "split-refused", { detail }));
-  expect(ask.mock.lastCall?.[1]).toMatchObject({ cancel: { at: 0xe000, acceptsLoss: false } });
 });

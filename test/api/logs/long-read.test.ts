@@ -1,6 +1,5 @@
-import { beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { PAGE_RECORDS_MAX } from "../../../src/http/records-out/read-parameters.ts";
-import { toSeq } from "../../../src/log/types.ts";
 import { type Harness, problem, withLog } from "../harness.ts";
 
 const tail = 25_000;
@@ -89,23 +88,6 @@ test("it breaks off when another log gets the name meanwhile", async () => {
   await api.send("DELETE", "/v1/logs/a");
   await api.send("PUT", "/v1/logs/a");
   await expect(response.text()).rejects.toThrow();
-});
-
-test("it breaks off when a forced recovery loses its records meanwhile", async () => {
-  const ask = api.nodes.ask.bind(api.nodes);
-  vi.spyOn(api.nodes, "ask").mockImplementation(async (...call) => {
-    const reply = await ask(...call);
-    const { answer } = reply;
-    if (answer.kind !== "result" || answer.result.kind !== "page" || pagesAsked() < 2) return reply;
-    const end = toSeq(PAGE_RECORDS_MAX);
-    if (pagesAsked() > 2) throw new Error("asked again");
-    return {
-      ...reply,
-      answer: { ...answer, result: { ...answer.result, next: end, tail: end, batches: [] } },
-    };
-  });
-  const response = await api.request("GET", `${path}?from=0&limit=1000000`);
-  await expect(response.text()).rejects.toThrow("forced recovery");
 });
 
 test("it has no other bound than its limit", async () => {

@@ -104,7 +104,6 @@ describe("the OpenAPI document", () => {
       "post /v1/clusters/{cluster}/leader",
       "post /v1/clusters/{cluster}/members",
       "delete /v1/clusters/{cluster}/members/{id}",
-      "post /v1/clusters/{cluster}/members/{id}/recover",
       "post /v1/clusters/{cluster}/groups/{group}/splits",
       "delete /v1/clusters/{cluster}/groups/{group}/splits/{into}",
       "get /v1/clusters/{cluster}/backup",

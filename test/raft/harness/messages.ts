@@ -35,7 +35,6 @@ function craft(head: Envelope) {
   return {
     preVote: ({ lastIndex = 0, lastTerm = 0, configurationIndex = 0 }: LogEnd): PreVote => ({
       type: "PreVote",
-      recoveryTerm: 0,
       configurationIndex: toIndex(configurationIndex),
       ...head,
       lastIndex: toIndex(lastIndex),
@@ -44,7 +43,6 @@ function craft(head: Envelope) {
     preVoteResponse: (granted: boolean): PreVoteResponse => ({ type: "PreVoteResponse", ...head, granted }),
     requestVote: ({ lastIndex = 0, lastTerm = 0, configurationIndex = 0 }: LogEnd): RequestVote => ({
       type: "RequestVote",
-      recoveryTerm: 0,
       configurationIndex: toIndex(configurationIndex),
       isTransfer: false,
       ...head,
@@ -58,7 +56,6 @@ function craft(head: Envelope) {
     }),
     append: (fields: AppendFields): AppendEntries => ({
       type: "AppendEntries",
-      recoveryTerm: 0,
       ...head,
       configurationIndex: toIndex(fields.configurationIndex ?? 0),
       prevIndex: toIndex(fields.prevIndex ?? 0),
@@ -109,7 +106,6 @@ function craft(head: Envelope) {
         type: "InstallSnapshot",
         ...head,
         configurationIndex: toIndex(0),
-        recoveryTerm: 0,
         prevIndex: toIndex(prevIndex),
         lastIndex: toIndex(lastIndex),
         lastTerm,

@@ -113,11 +113,6 @@ export class TestNode {
     );
   }
 
-  recover(lost: readonly NodeId[]): ReturnType<Raft["recover"]> {
-    this.raft.wake(this.now);
-    return this.#input((raft) => raft.recover(lost, 1_000, this.now));
-  }
-
   propose(...texts: readonly string[]): readonly Proposed[] {
     return this.proposeIn(firstFormat, ...texts);
   }

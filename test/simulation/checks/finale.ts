@@ -10,7 +10,6 @@ import type { Machine } from "../world/machine.ts";
 import type { ChainedLog } from "./chain.ts";
 import { require } from "./finding.ts";
 import { judge } from "./judgement.ts";
-import { LostMajority } from "./lost-majority.ts";
 import { isQuorum } from "./quorums.ts";
 import { Replay } from "./replay.ts";
 import { straggle } from "./straggler.ts";
@@ -58,9 +57,6 @@ export class Finale {
     this.#tidyUp();
     const members = this.#members();
     judge(world.oracle, world.marks, members, this.#ground.bucket, this.#ground.histories);
-    // Two nodes can't go on without the third, and a full disk takes no new log.
-    const canSplit = world.plan.archive.isThere && members.length > 2 && world.plan.clients.fillers === 0;
-    if (canSplit && world.random.chance(0.5)) new LostMajority(this.#ground, members).run();
   }
 
   #heal(): void {

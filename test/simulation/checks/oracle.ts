@@ -32,7 +32,6 @@ export class Oracle {
   readonly #witnesses = new Witnesses();
   readonly #departures: Departures;
   readonly #marks: Marks;
-  readonly #released = new Set<NodeId>();
 
   constructor(options: Pick<Options, "appendBytesMax">, marks: Marks) {
     this.#marks = marks;
@@ -43,22 +42,13 @@ export class Oracle {
     this.#departures = new Departures(registers, this.#witnesses, options, marks);
   }
 
-  /** From now on a node has a history of its own, which is not judged here. */
-  release(id: NodeId): void {
-    this.#released.add(id);
-  }
-
   /** Watches a node's disk from now on. */
   observer(id: NodeId): DiskObserver {
     const witness = this.#witnesses.of(id);
     return {
       committed: (index) => this.#link(index),
-      writing: (image, written) => {
-        if (!this.#released.has(id)) this.#writing(witness, image, written);
-      },
-      durable: (written) => {
-        if (!this.#released.has(id)) this.#durable(witness, written);
-      },
+      writing: (image, written) => this.#writing(witness, image, written),
+      durable: (written) => this.#durable(witness, written),
     };
   }
 
@@ -80,7 +70,6 @@ export class Oracle {
   }
 
   restarted(id: NodeId): void {
-    if (this.#released.has(id)) return;
     const witness = this.#witnesses.of(id);
     const disk = diskOf(witness);
     require(disk.isSound(), "storage", () => `node ${id} does not read back what it wrote`);
@@ -95,7 +84,6 @@ export class Oracle {
 
   /** A node has taken a step, and this is its status. */
   stepped(id: NodeId, status: Status): "elected" | "all asleep" | null {
-    if (this.#released.has(id)) return null;
     const witness = this.#witnesses.of(id);
     const { currentTerm, role, commitIndex, configuration, snapshotIndex, lastIndex } = status;
     require(snapshotIndex <= commitIndex && commitIndex <= lastIndex, "snapshot, commit, last", () =>
@@ -127,7 +115,6 @@ export class Oracle {
    * A write has ended this node. What a leader sent before the write may tell of a commit that its status did not show yet.
    */
   failed(id: NodeId, { role, commitIndex, configuration }: Status): void {
-    if (this.#released.has(id)) return;
     const witness = this.#witnesses.of(id);
     witness.isFailing = true;
     if (role === "leader" && commitIndex > witness.commitIndex)
@@ -290,6 +277,6 @@ export class Oracle {
 
   /** A message leaves a node. */
   left(message: Message, sender: Sender): void {
-    if (!this.#released.has(message.from)) this.#departures.left(message, sender);
+    this.#departures.left(message, sender);
   }
 }

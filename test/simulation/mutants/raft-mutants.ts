@@ -270,8 +270,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a member that has not heard of a change hears no new member",
     file: "src/raft/receive.ts",
-    original: "return newer > 0 || (isLeaving && newer === 0);",
-    fault: "return newer > 1e9;",
+    original: "return index > configurationIndex || (isLeaving && index === configurationIndex);",
+    fault: "return false;",
   },
   {
     name: "a learner becomes a voter at once",
@@ -282,8 +282,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a stranger is heard",
     file: "src/raft/receive.ts",
-    original: "return newer > 0 || (isLeaving && newer === 0);",
-    fault: "return newer !== 1e9;",
+    original: "return index > configurationIndex || (isLeaving && index === configurationIndex);",
+    fault: "return true;",
   },
   {
     name: "a stranger's answers are heard",
@@ -291,17 +291,5 @@ export const raftMutants: readonly Mutant[] = [
     original:
       'if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);',
     fault: 'if (!("configurationIndex" in message)) return true;',
-  },
-  {
-    name: "a leader does not hear that it was given up",
-    file: "src/raft/election.ts",
-    original: 'if (state.role.name === "leader" && state.sleepMark === null && !wasGivenUp) return;',
-    fault: 'if (state.role.name === "leader") return;',
-  },
-  {
-    name: "a node forgets that it was given up",
-    file: "src/raft/boot.ts",
-    original: "isRemoved: hardState.isRemoved === true,",
-    fault: "isRemoved: false,",
   },
 ];

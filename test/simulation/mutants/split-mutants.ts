@@ -9,7 +9,6 @@ export interface SplitMutant extends Mutant {
 const founding = "src/node/groups/founding.ts";
 const splits = "src/node/groups/splits.ts";
 const splitter = "src/node/groups/splitter.ts";
-const allGivenUp = 'this.#count("given-up") === contacts.length';
 
 export const splitMutants: readonly SplitMutant[] = [
   {
@@ -22,8 +21,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the leader checks its slots by committed entries only",
     file: splits,
-    original: "split.steps.split <= index",
-    fault: "split.steps.split <= Math.min(index, this.#raft.state.commitIndex)",
+    original: "steps.split <= index",
+    fault: "steps.split <= Math.min(index, this.#raft.state.commitIndex)",
     seed: 48,
   },
   {
@@ -37,7 +36,7 @@ export const splitMutants: readonly SplitMutant[] = [
     name: "split: the rows are released once most new nodes are born",
     file: splitter,
     original: "contacts.every((contact) => this.#isFounded(contact))",
-    fault: 'this.#count("born") > contacts.length / 2',
+    fault: 'contacts.filter(({ answer }) => answer?.state === "born").length > contacts.length / 2',
     seed: 2,
   },
   {
@@ -53,13 +52,6 @@ export const splitMutants: readonly SplitMutant[] = [
     original: "hasSlot(slots, slotOfLife(life))",
     fault: "hasSlot(slots, slotOf(life.name))",
     seed: 57,
-  },
-  {
-    name: "split: a forced recovery ignores an open plan",
-    file: splits,
-    original: "split.recoveryTerm !== this.#raft.state.configuration.recoveryTerm",
-    fault: "false",
-    seed: 53,
   },
   {
     name: "split: a message of its group starts an unborn node",
@@ -113,7 +105,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the step is written before all members hold the plan",
     file: splitter,
-    original: "allHold(Math.max(split.steps.planned, termStart))",
+    original: "matchIndex >= needed",
     fault: "true",
     seed: 332,
   },
@@ -146,67 +138,11 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 2,
   },
   {
-    name: "split: one born node releases a split in doubt",
-    file: splitter,
-    original: "contacts.filter((contact) => this.#isFounded(contact)).length > contacts.length / 2",
-    fault: 'this.#count("born") > 0',
-    seed: 676,
-  },
-  {
     name: "split: a node with a damaged step serves all slots",
     file: splits,
     original: "this.all.length === 0 && this.#known === null",
     fault: "false",
     seed: 663,
-  },
-  {
-    name: "split: a group can be given up while its nodes have their storage",
-    file: splitter,
-    original: 'this.#count("absent") + this.#count("given-up") === split.regions.length',
-    fault: "true",
-    seed: 56,
-  },
-  {
-    name: "split: the old group clears before all members hold the release",
-    file: splitter,
-    original: "peer.matchIndex < steps.released",
-    fault: "false",
-    seed: 904,
-  },
-  {
-    name: "split in doubt: half of the new nodes are enough to cancel it",
-    file: splitter,
-    original: allGivenUp,
-    fault: 'this.#count("given-up") >= contacts.length / 2',
-    seed: 512,
-  },
-  {
-    name: "split in doubt: it is cancelled if most new nodes have no rows",
-    file: splitter,
-    original: allGivenUp,
-    fault: `${allGivenUp} || (split.steps.split === NEVER && this.#count("absent") > contacts.length / 2)`,
-    seed: 423,
-  },
-  {
-    name: "split in doubt: it is cancelled if none of the first new nodes runs",
-    file: splitter,
-    original: allGivenUp,
-    fault: 'this.#count("given-up") + this.#count("absent") === contacts.length',
-    seed: 2356,
-  },
-  {
-    name: "split in doubt: it is cancelled before all members hold the operator's word",
-    file: splitter,
-    original: "allHold(split.steps.abandoned)",
-    fault: "true",
-    seed: 1729,
-  },
-  {
-    name: "split: a lost cancellation counts for the next plan of its slot",
-    file: "src/log/splits.ts",
-    original: "(cut.recoveryTerm ?? 0) >= recoveryTerm",
-    fault: "true",
-    seed: 456,
   },
   {
     name: "split: a sign takes part in consensus",
@@ -221,13 +157,6 @@ export const splitMutants: readonly SplitMutant[] = [
     original: "Math.max(snapshot.index, snapshot.readableIndex)",
     fault: "snapshot.index",
     seed: 324,
-  },
-  {
-    name: "split: an old instance of a new node says that it is empty",
-    file: "src/node/node.ts",
-    original: "if (isWiped) this.#host.storage.assertCurrent();",
-    fault: "",
-    seed: 3508083,
   },
   {
     name: "split: the copy of a damaged row waits for the next commit",

@@ -43,9 +43,25 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "half of a snapshot says which volumes are obsolete",
     file: "src/node/archive/reclaimer.ts",
-    original: "snapshot.index, snapshot.readableIndex, cleared",
-    fault: "snapshot.index, cleared",
+    original: "snapshot.index, snapshot.readableIndex",
+    fault: "snapshot.index",
     tests: "test/routing/half-snapshot.test.ts",
     named: "volumes",
+  },
+  {
+    name: "a sleeping leader does not hear that it was removed",
+    file: "src/raft/election.ts",
+    original: 'if (state.role.name === "leader" && state.sleepMark === null) return;',
+    fault: 'if (state.role.name === "leader") return;',
+    tests: "test/raft/sleep.test.ts",
+    named: "removed in its sleep",
+  },
+  {
+    name: "a node forgets that it was removed",
+    file: "src/raft/boot.ts",
+    original: "isRemoved: hardState.isRemoved === true,",
+    fault: "isRemoved: false,",
+    tests: "test/raft/membership.test.ts",
+    named: "its removal for good",
   },
 ];

@@ -93,8 +93,7 @@ function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledge
     ledger.version(name, index)?.deleted === false && ledger.pointer(name, index) === null;
   if (query.kind === "ends") return query.names.filter(isThere);
   if (!("name" in query)) return ledger.names.filter(isThere);
-  const slots = result.kind === "moved" ? ledger.sureSlots(index) : undefined;
-  const movedTo = ledger.pointer(query.name, index, slots);
+  const movedTo = ledger.pointer(query.name, index);
   if (movedTo !== null) return { movedTo };
   const version = ledger.version(query.name, index);
   if (version === null || version.deleted) return "no log";

@@ -74,10 +74,9 @@ abstract class Client {
     return { numbers, count: numbers.length, records: encodeBatch(numbers, random, plan.paddingMax) };
   }
 
-  /** Checks a promise about a log, unless a forced recovery has harmed the log. */
+  /** Checks a promise about a log. */
   protected expect({ name }: LogHistory, isKept: boolean, property: string, seen: unknown): void {
-    require(isKept || this.ground.network.oracle.harmed.has(name), property, () =>
-      `${this.id} got for ${name}: ${JSON.stringify(seen)}`);
+    require(isKept, property, () => `${this.id} got for ${name}: ${JSON.stringify(seen)}`);
   }
 }
 

@@ -30,19 +30,13 @@ export class Finale {
 
   async run(): Promise<void> {
     const { world, network } = this.#ground;
-    await this.#until("a forced recovery ends", () => (this.#operator.isRecovering ? "it goes on" : null));
     world.healed = true;
     network.barriers.clear();
     for (const machine of network.machines) machine.heal();
     world.say(() => "the faults are over");
-    this.#operator.mend();
     await this.#until("all groups serve", () => this.#unserved());
     await this.#until("all logs are read", () => this.#unread());
-    await this.#until("all splits end", async () => {
-      // A new group sleeps until its first request, and clears only then.
-      const isUncleared = network.oracle.ledgers.some((one) => one.parent && !one.step(one.from, "cleared"));
-      return (isUncleared ? await this.#unserved() : null) ?? this.#unrest();
-    });
+    await this.#until("all splits end", () => this.#unrest());
     for (const ledger of network.oracle.ledgers)
       for (const machine of this.#members(ledger)) this.#checkRows(machine, ledger);
     this.#checkHistories();
@@ -71,7 +65,7 @@ export class Finale {
     return names instanceof Problem ? `the list fails with ${names.kind}` : null;
   }
 
-  /** Reads every log whole, also from the archive. The oracle compares each page with its ledger. A name in a circle must stay refused. */
+  /** Reads every log whole, also from the archive. The oracle compares each page with its ledger. */
   async #unread(): Promise<string | null> {
     const { network, histories } = this.#ground;
     const { oracle } = network;
@@ -86,8 +80,7 @@ export class Finale {
         seq = page.kind === "page" && !page.complete ? page.next : null;
       }
     }
-    const inCircles = names.filter((name) => oracle.leadsInCircle(name));
-    for (const name of [...histories.all().map(({ name }) => name), ...inCircles]) {
+    for (const { name } of histories.all()) {
       const outcome = await this.#isolate.command(createCommand(name));
       if (outcome instanceof Problem && outcome.kind !== "storage-full") return `${name}: ${outcome.kind}`;
     }
@@ -97,9 +90,7 @@ export class Finale {
   /** What is still going on. */
   #unrest(): string | null {
     const { world, network } = this.#ground;
-    const puller = network.machines.find(
-      (one) => one.status && !one.isStarted && !one.isLost && !isEmptied(one) && !this.#isStranded(one),
-    );
+    const puller = network.machines.find((one) => one.status && !one.isStarted && !isEmptied(one));
     if (puller !== undefined) return `${puller.name} still pulls`;
     for (const ledger of network.oracle.ledgers)
       for (const { name, status, disk } of this.#members(ledger)) {
@@ -112,12 +103,6 @@ export class Finale {
           return `${name} keeps records of other groups`;
       }
     return null;
-  }
-
-  /** Whether all members of the old group that a new node knew are lost, so that nobody can tell it of a cancellation. */
-  #isStranded({ status }: Machine): boolean {
-    const origin = status?.identity.origin;
-    return origin?.members.every(({ id }) => this.#ground.network.machine(origin.group, id).isLost) === true;
   }
 
   #members({ group, configuration }: Ledger): readonly Machine[] {
@@ -137,7 +122,7 @@ export class Finale {
 
   #checkHistories(): void {
     const { histories, network } = this.#ground;
-    for (const history of histories.all().filter(({ name }) => !network.oracle.harmed.has(name))) {
+    for (const history of histories.all()) {
       const broken = checkHistory(history, network.oracle.find(history.name)?.records ?? []);
       require(broken === null, "linearizable", () => `${history.name}: ${broken}`);
     }

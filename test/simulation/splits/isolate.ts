@@ -1,5 +1,5 @@
 import { Problem } from "../../../src/http/problem.ts";
-import type { Outcome, OutcomeOf } from "../../../src/log/outcome.ts";
+import type { OutcomeOf } from "../../../src/log/outcome.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { clusterOf } from "../../../src/routing/cluster.ts";
 import type { Found, LogQuery } from "../../../src/routing/groups.ts";
@@ -15,12 +15,11 @@ import {
 } from "../../../src/routing/visit.ts";
 import type { Call, Nodes } from "../../../src/routing/world.ts";
 import { answerTo } from "../../../src/transport/answers.ts";
-import type { QueryResult, Reply } from "../../../src/transport/protocol.ts";
+import type { Reply } from "../../../src/transport/protocol.ts";
 import { TransportError } from "../../../src/transport/transport-error.ts";
-import { Finding, require } from "../checks/finding.ts";
+import { Finding } from "../checks/finding.ts";
 import { listQuery } from "./answers.ts";
 import type { Network } from "./network.ts";
-import type { Oracle } from "./oracle.ts";
 import type { SplitWorld } from "./world.ts";
 
 /** The problems that faults can cause. A client must never get another one, such as `moved`. */
@@ -36,13 +35,11 @@ const usual = [
 /** An isolate of the Worker, with the production routing. It knows only what nodes have told it. */
 export class Isolate {
   readonly #world: SplitWorld;
-  readonly #oracle: Oracle;
   readonly #api: Api;
   readonly #nodes: Nodes;
 
   constructor(world: SplitWorld, network: Network) {
     this.#world = world;
-    this.#oracle = network.oracle;
     this.#nodes = nodesOf(world, network);
     this.#api = createApi({
       nodes: () => this.#nodes,
@@ -54,34 +51,11 @@ export class Isolate {
   }
 
   command<C extends Command>(command: C): Promise<OutcomeOf<C> | Problem> {
-    const check = this.#circleCheck(command.name, command.kind === "create" ? "name-taken" : "log-not-found");
-    return this.#attempt(async ({ api, call, cluster }) => {
-      const outcome = await api.groups.command(call, cluster, command);
-      check(outcome);
-      return outcome;
-    });
+    return this.#attempt(({ api, call, cluster }) => api.groups.command(call, cluster, command));
   }
 
   query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | Problem> {
-    const check = this.#circleCheck(query.name, "log-not-found");
-    const read = async (visit: Visit): Promise<Found<Q>> => {
-      const answer = await ask(visit, query, fresh);
-      // A local read may show the time before the circle.
-      if (fresh.consistency !== "local") check(answer.result);
-      return answer;
-    };
-    return this.#attempt(read, "waitMs" in query ? query.waitMs : 0);
-  }
-
-  /** Returns the check of an answer, which must be `due` if the name leads in a circle from now until that answer. */
-  #circleCheck(name: string, due: string): (answer: Outcome | QueryResult) => void {
-    const wasInCircle = this.#oracle.leadsInCircle(name);
-    return (answer) => {
-      if (!wasInCircle || !this.#oracle.leadsInCircle(name)) return;
-      const given = answer.kind === "refused" ? answer.refusal.reason : answer.kind;
-      require(given === due, "names are found", () => `${name} leads in a circle, and a client got ${given}`);
-      this.#world.marks.count(`reached: a name in a circle got ${due}`);
-    };
+    return this.#attempt((visit) => ask(visit, query, fresh), "waitMs" in query ? query.waitMs : 0);
   }
 
   /** The names of the logs of all groups. */
@@ -128,11 +102,11 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
     witness: async () => ({ groups: world.plan.groups, lastId: 1 }),
     status: async ({ cluster, id }) =>
       network.machines.find((one) => one.group === cluster && one.id === id)?.status ?? null,
-    async ask(address, request, { knownIndex: index, knownRecoveryTerm: recoveryTerm, ...terms }) {
+    async ask(address, request, terms) {
       // The simulation of one group covers late commands, and the clocks that they need.
       const sent = { ...request, beganAt: undefined };
       const reply = await world.promise<Reply | null>((resolve) =>
-        network.call(null, address, sent, { ...terms, known: { index, recoveryTerm } }, resolve),
+        network.call(null, address, sent, terms, resolve),
       );
       if (reply === null) throw new TransportError("no answer");
       return { ...reply, answer: answerTo(request, reply.answer) };

@@ -35,11 +35,9 @@ export class Ledger {
   /** The group's own entries, by index. */
   readonly entries = new Map<number, Entry>();
   last: number;
-  /** Whether the old group has taken the slots back. */
-  isCancelled = false;
   readonly #first: Slots;
   readonly #firstConfiguration: Configuration;
-  #configurations: { readonly index: number; readonly configuration: Configuration }[] = [];
+  readonly #configurations: { readonly index: number; readonly configuration: Configuration }[] = [];
   readonly #versions: Map<string, readonly Version[]>;
   readonly #names: Map<number, string>;
 
@@ -91,21 +89,10 @@ export class Ledger {
   }
 
   slots(index = this.last): Slots {
-    if (this.step(this.from, "cancelled", index) !== null) return { from: this.from, until: this.from };
     const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
     const cuts = keys.filter((key) => key.endsWith(":split")).map((key) => Number(key.split(/[#:]/)[1]));
-    const own = cuts.filter((at) => at > this.from && this.step(at, "cancelled", index) === null);
+    const own = cuts.filter((at) => at > this.from);
     return { from: this.from, until: Math.min(this.#first.until, ...own) };
-  }
-
-  /** The slots without those of an open plan, which a forced recovery may have put in doubt. */
-  sureSlots(index: number): Slots {
-    const { from, until } = this.slots(index);
-    if (this.configuration.recoveryTerm === 0) return { from, until };
-    const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
-    const planned = keys.map((key) => Number(key.split(/[#:]/)[1]));
-    const open = planned.filter((at) => at > from && this.step(at, "cancelled", index) === null);
-    return { from, until: Math.min(until, ...open) };
   }
 
   /** Whether a slot was among those of the group at its beginning. */
@@ -114,10 +101,10 @@ export class Ledger {
   }
 
   /** The slot at which to look for a name, if another group has it; else null. */
-  pointer(name: string, index = this.last, slots = this.slots(index)): number | null {
+  pointer(name: string, index = this.last): number | null {
     const alias = this.version(ALIASES_LOG, index)?.documents.get(name);
     const slot = this.version(name, index)?.slot ?? (alias && toNatural(unpack(alias.value)[0]));
-    return slot === undefined || hasSlot(slots, slot) ? null : slot;
+    return slot === undefined || hasSlot(this.slots(index), slot) ? null : slot;
   }
 
   /** The name of the log that an entry is about. */
@@ -138,14 +125,6 @@ export class Ledger {
     this.#names.set(version.log, version.name);
     this.#versions.set(version.name, [...(this.#versions.get(version.name) ?? []), version]);
     return version;
-  }
-
-  /** Forgets the entries after `index`, which a forced recovery has lost. */
-  rewind(index: number): void {
-    const isKept = (one: { readonly index: number }): boolean => one.index <= index;
-    for (; this.last > index; this.last -= 1) this.entries.delete(this.last);
-    this.#configurations = this.#configurations.filter(isKept);
-    for (const [name, versions] of this.#versions) this.#versions.set(name, versions.filter(isKept));
   }
 
   #before(logged: LogEntry, index: number): Version {

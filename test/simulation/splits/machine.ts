@@ -1,10 +1,10 @@
 import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import { Alarm as NodeAlarm } from "../../../src/node/object/alarm.ts";
-import type { ConfigurationMark, Identity } from "../../../src/raft/configuration.ts";
+import type { Identity } from "../../../src/raft/configuration.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { Index, NodeId } from "../../../src/raft/types.ts";
 import type { Storage } from "../../../src/storage/contract.ts";
 import type { Answer, NodeAddress, Reply, Request } from "../../../src/transport/protocol.ts";
 import type { Status } from "../../../src/transport/status.ts";
@@ -23,7 +23,7 @@ import type { SplitWorld } from "./world.ts";
 export interface Terms {
   readonly timeoutMs: number;
   readonly mayHandOn: boolean;
-  readonly known?: ConfigurationMark;
+  readonly knownIndex?: Index;
 }
 
 /** How a machine reaches the others, and who watches it. */
@@ -32,7 +32,7 @@ export interface Wire {
   readonly oracle: {
     asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void;
     committed(machine: Machine, index: number): void;
-    left(machine: Machine, request: Request, answer: Answer): void;
+    left(machine: Machine, answer: Answer): void;
   };
   stepped(machine: Machine, node: Node, before: Status | null): void;
   send(from: Machine, to: NodeId, messages: readonly Message[], failed: () => void): void;
@@ -58,8 +58,6 @@ export class Machine implements Host {
   readonly trace: RaftTrace | null;
   /** The status after its last step. Null: it has no identity. */
   status: Status | null = null;
-  /** Whether an operator has given it up, with the majority of its group. */
-  isLost = false;
   readonly #world: SplitWorld;
   readonly #wire: Wire;
   readonly #gate: OutputGate;
@@ -150,9 +148,8 @@ export class Machine implements Host {
     this.status = null;
   }
 
-  /** Runs again at once, even if it was lost or down. */
+  /** Runs again at once, even if it was down. */
   revive(): void {
-    this.isLost = false;
     this.#downUntil = 0;
   }
 
@@ -170,10 +167,9 @@ export class Machine implements Host {
     this.#gate.crash();
   }
 
-  /** Ends its faults. A machine that is lost stops for good. */
+  /** Ends its faults. */
   heal(): void {
-    if (this.isLost) this.crash(0);
-    this.#downUntil = this.isLost ? Number.POSITIVE_INFINITY : 0;
+    this.#downUntil = 0;
     this.faults.heal();
     this.#haunting.end();
     this.clock.heal();
@@ -199,7 +195,7 @@ export class Machine implements Host {
         if (this.#haunting.isUnderWay) this.#wire.oracle.committed(this, readable ?? 0);
         this.#checks.push(() => check(answer, readable));
         this.#leave(() => {
-          this.#wire.oracle.left(this, request, answer);
+          this.#wire.oracle.left(this, answer);
           give(answer, node);
         });
       });

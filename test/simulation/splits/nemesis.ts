@@ -1,5 +1,4 @@
 import { groupNameAt } from "../../../src/log/slot.ts";
-import { Disaster } from "./disaster.ts";
 import type { Machine } from "./machine.ts";
 import type { Barrier, Network } from "./network.ts";
 import type { Operator } from "./operator.ts";
@@ -13,13 +12,11 @@ export class Nemesis {
   readonly #world: SplitWorld;
   readonly #network: Network;
   readonly #operator: Operator;
-  readonly disaster: Disaster;
 
   constructor(world: SplitWorld, network: Network, operator: Operator) {
     this.#world = world;
     this.#network = network;
     this.#operator = operator;
-    this.disaster = new Disaster(world, network, operator);
   }
 
   start(): void {
@@ -57,19 +54,8 @@ export class Nemesis {
       world.repeat((plan.decay === "wipe" ? 25 : 2) * world.timeoutMs, () => this.#decay(any()));
     }
     this.#network.onStep = (leader) => {
-      if (!this.disaster.strike(leader) && !world.healed && random.chance(plan.ambush)) this.#ambush(leader);
+      if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
     };
-    this.#network.onDoubt = (leader, at) => this.disaster.isUnderWay || this.#giveUp(leader, at);
-  }
-
-  /** The operator gives up a new group that is only cut off. */
-  #giveUp(leader: Machine, at: number): void {
-    const group = groupNameAt("main", at);
-    const { oracle } = this.#network;
-    const isServing = oracle.ledgers.some((one) => one.group === group && one.last > one.bornAt);
-    if (!isServing || !this.#world.strikes(0.5, "a new group is given up, and comes back")) return;
-    this.#cut((from, to) => (from.group === group) !== (to.group === group), 20);
-    this.#world.scheduler.after(this.#world.timeoutMs, () => this.#operator.giveUp(leader, at));
   }
 
   /** A leader has just written a step, or has learned of one. */
@@ -83,22 +69,6 @@ export class Nemesis {
       world.scheduler.after(random.float() * timeouts * timeoutMs, act);
     if (world.plan.decay !== null && random.chance(0.5))
       soon(random.pick([0.3, 3]), () => this.#decay(random.pick(heirs)));
-    if (world.plan.decay === "wipe" && step === "founding" && random.chance(0.5)) {
-      const late = random.pick(heirs);
-      this.#cutOff([late], 12);
-      soon(0.5, () => this.#operator.wipeAllBefore(late));
-    }
-    if (
-      this.#operator.mayLoseMajority &&
-      peers.length > 0 &&
-      random.chance(step === "founding" ? 0.8 : 0.2)
-    ) {
-      world.marks.count("fault: at a step, only a follower that has missed it survives");
-      const survivor = random.pick(peers);
-      this.#cutOff([survivor, ...heirs.filter(() => random.chance(0.4))], 10);
-      soon(5, () => this.#operator.loseMajority(leader.group, survivor));
-      return;
-    }
     const deeds: Readonly<Record<string, () => void>> = {
       "leader crashed": () => soon(0.2, () => this.#crash(leader)),
       "leader cut off from its group": () => {
@@ -123,7 +93,6 @@ export class Nemesis {
           );
       },
       "split cancelled": () => soon(1, () => this.#operator.cancel(leader, at)),
-      "majority lost": () => soon(1, () => this.#operator.loseMajority(leader.group)),
     };
     const [fault, strike] = random.pick(Object.entries(deeds));
     world.marks.count(`fault: at a step, ${fault}`);
@@ -141,7 +110,7 @@ export class Nemesis {
     const world = this.#world;
     const { group, status, isStarted } = machine;
     const peers = this.#network.machines.filter((one) => one.group === group && one !== machine);
-    const isSpared = peers.some(({ disk, isLost }) => disk.wasDamaged || isLost);
+    const isSpared = peers.some(({ disk }) => disk.wasDamaged);
     if (
       status === null ||
       isSpared ||

@@ -18,8 +18,6 @@ export class Network implements Wire {
   readonly barriers = new Set<Barrier>();
   /** Called when the split of a leader has come to another step, before the leader's messages leave. */
   onStep: (leader: Machine) => void = () => {};
-  /** Called when a node begins to lead, and its split at a slot is in doubt. */
-  onDoubt: (leader: Machine, at: number) => void = () => {};
   readonly #world: SplitWorld;
   readonly #machines = new Map<string, Machine>();
 
@@ -44,8 +42,6 @@ export class Network implements Wire {
     this.oracle.stepped(machine, node, before);
     const { role, split } = machine.status ?? {};
     if (role === "leader" && split !== undefined && split.step !== before?.split?.step) this.onStep(machine);
-    if (role === "leader" && before?.role !== role && split?.step === "in-doubt")
-      this.onDoubt(machine, split.at);
   }
 
   send(from: Machine, id: NodeId, messages: readonly Message[], failed: () => void): void {
@@ -65,7 +61,7 @@ export class Network implements Wire {
     from: Machine | null,
     { cluster, id }: NodeAddress,
     request: Request,
-    { timeoutMs, mayHandOn, known }: Terms,
+    { timeoutMs, mayHandOn, knownIndex }: Terms,
     done: (reply: Reply | null) => void,
   ): void {
     const world = this.#world;
@@ -81,7 +77,7 @@ export class Network implements Wire {
     const timer = world.scheduler.after(timeoutMs + world.timeoutMs / 2, () => settle(null));
     const arrive = (): void =>
       to.request(request, timeoutMs, mayHandOn, (answer, node) => {
-        const members = known === undefined ? null : node.membersAfter(known);
+        const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
         this.#travel(to, from, () => settle({ answer, members, groups: node.identity?.groups }));
       });
     const go = (): void => this.#travel(from, to, arrive);
@@ -111,11 +107,9 @@ export class Network implements Wire {
     });
   }
 
-  /** A lost machine commits nothing more and serves no Worker. But the nodes of other groups may still reach it. */
+  /** No barrier stops a Worker. */
   #isCut(from: Machine | null, to: Machine | null): boolean {
-    const isLost = from?.isLost === true || to?.isLost === true;
-    if (from === null || to === null) return isLost;
-    return (isLost && from.group === to.group) || [...this.barriers].some((isCut) => isCut(from, to));
+    return from !== null && to !== null && [...this.barriers].some((isCut) => isCut(from, to));
   }
 }
 

@@ -1,6 +1,6 @@
 import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/log/packed.ts";
-import { firstSlotsOf, groupNameAt, groupsMax, hasSlot, SLOTS, slotOf } from "../../../src/log/slot.ts";
+import { firstSlotsOf, groupNameAt, groupsMax, hasSlot, slotOf } from "../../../src/log/slot.ts";
 import { stepKey } from "../../../src/log/splits.ts";
 import type { LogEntry } from "../../../src/log/types.ts";
 import type { Node } from "../../../src/node/node.ts";
@@ -17,12 +17,6 @@ import type { SplitWorld } from "./world.ts";
 
 /** Knows what every group has committed, and checks the invariants of splits after each step of a node. */
 export class Oracle {
-  /** The names of the logs of which a forced recovery has lost or revived entries. Nothing is promised for them. */
-  readonly harmed = new Set<string>();
-  /** The groups whose loss an operator has accepted, with all that they have committed. */
-  readonly abandoned = new Set<string>();
-  /** The names of which a forced recovery has left the two halves of a split with different lives. Only they may lead in a circle. */
-  readonly #disputed = new Set<string>();
   /** The records that any group has committed. */
   readonly #records = new Set<number>();
   readonly #world: SplitWorld;
@@ -37,9 +31,9 @@ export class Oracle {
     this.#world = world;
   }
 
-  /** The ledgers of the groups that have slots, in the order of their slots. */
+  /** The ledgers of the groups, in the order of their slots. */
   get ledgers(): readonly Ledger[] {
-    return [...this.#ledgers.values()].filter((one) => !one.isCancelled).sort((a, b) => a.from - b.from);
+    return [...this.#ledgers.values()].sort((a, b) => a.from - b.from);
   }
 
   bootstrap(identity: Identity): void {
@@ -49,65 +43,42 @@ export class Oracle {
 
   /** The newest life of a name, found as a Worker finds it: from the name's own slot, along the pointers. */
   find(name: string): Version | null {
-    return this.#holder(name)?.version(name) ?? null;
-  }
-
-  /** Whether each group on the way of a name says that another one has it (decision 25). */
-  leadsInCircle(name: string): boolean {
-    return this.#holder(name) === null;
-  }
-
-  #holder(name: string): Ledger | null {
     let slot = slotOf(name);
-    for (let hops = 0; hops <= groupsMax; hops += 1) {
+    for (let hops = 0; ; hops += 1) {
+      require(hops <= groupsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
       const ledger = this.#owner(slot);
-      // A forced recovery may have lost the step by which the next group has its slots.
-      const until = this.ledgers.find(({ from }) => from > ledger.from)?.from ?? SLOTS;
-      const next = ledger.pointer(name, ledger.last, { from: ledger.from, until });
-      if (next === null) return ledger;
+      const next = ledger.pointer(name);
+      if (next === null) return ledger.version(name);
       slot = next;
     }
-    require(this.#disputed.has(name), "names are found", () => `the pointers of ${name} lead in a circle`);
-    return null;
   }
 
   /** Notes a request as it arrives. Returns the check of its answer. */
   asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void {
-    const { last = 0, configuration: before } = this.#ledgers.get(machine.group) ?? {};
+    const { last = 0 } = this.#ledgers.get(machine.group) ?? {};
     return (answer, readable) => {
       if (answer.kind === "failure" || answer.kind === "found") return;
       require(machine.isStarted, "unborn", () => `${machine.name} gives an answer`);
       const ledger = this.#ledgerOf(machine);
-      if (ledger === null) return;
       checkAnswer(machine.name, request, answer, readable, ledger);
-      // A group that was given up answers until it hears of that.
-      const asked = request.kind === "command" ? request.command : request.kind === "query" && request.query;
-      if (ledger.isCancelled && asked && "name" in asked) this.harmed.add(asked.name);
       if (request.kind !== "query" || request.consistency === "local" || answer.kind !== "result") return;
-      const isRewound = before?.recoveryTerm !== ledger.configuration.recoveryTerm;
-      require(isRewound || answer.index >= last, "fresh reads", () =>
+      require(answer.index >= last, "fresh reads", () =>
         `${machine.name} reads at ${answer.index}, although ${last} was committed before`);
     };
   }
 
   /** An answer leaves a machine. From now on its node must keep what it says of its birth. */
-  left({ name }: Machine, request: Request, answer: Answer): void {
-    if (request.kind !== "found" || answer.kind !== "found") return;
+  left({ name }: Machine, answer: Answer): void {
+    if (answer.kind !== "found") return;
     if (answer.state === "born") this.#born.add(name);
-    if (answer.state === "given-up") this.#givenUp.add(inPlan(name, request.identity));
+    if (answer.state === "given-up") this.#givenUp.add(name);
   }
 
   stepped(machine: Machine, node: Node, before: Status | null): void {
     const { status, name } = machine;
     if (status?.phase !== "started") return;
     this.#lastIndexes.set(name, status.lastIndex);
-    require(this.#ledgers.has(machine.group), "birth", () => `${name} runs, and no split is committed`);
     const ledger = this.#ledgerOf(machine);
-    if (ledger === null) return;
-    if (status.configuration.recoveryTerm > ledger.configuration.recoveryTerm) {
-      if (status.commitIndex < status.configurationIndex) return;
-      this.#recover(machine, ledger, status.configurationIndex);
-    }
     this.committed(machine, status.commitIndex);
     const [own, due] = [machine.disk.storage.appended, ledger.entries].map((all) =>
       all.get(status.commitIndex),
@@ -121,26 +92,25 @@ export class Oracle {
 
   /** A life of a machine knows that the entries up to `index` are committed. */
   committed(machine: Machine, index: number): void {
-    const ledger = this.#ledgerOf(machine);
-    while (ledger !== null && ledger.last < index) this.#commit(ledger, entryAt(machine, ledger.last + 1));
+    const ledger = this.#ledgers.get(machine.group);
+    while (ledger !== undefined && ledger.last < index)
+      this.#commit(ledger, entryAt(machine, ledger.last + 1));
   }
 
-  /** Null for a node from before its group's forced recovery: its log is no longer the group's. */
-  #ledgerOf({ group, status }: Machine): Ledger | null {
+  #ledgerOf({ group, name }: Machine): Ledger {
     const ledger = this.#ledgers.get(group);
-    const recoveryTerm = status?.configuration.recoveryTerm ?? 0;
-    return ledger === undefined || recoveryTerm < ledger.configuration.recoveryTerm ? null : ledger;
+    require(ledger !== undefined, "birth", () => `${name} runs, and no split is committed`);
+    return ledger;
   }
 
-  /** A new group owns its slots from the step `split` on, even if a forced recovery has lost that step. */
+  /** A new group owns its slots from the step `split` on. */
   #owner(slot: number): Ledger {
     return this.ledgers.findLast((ledger) => ledger.beganWith(slot)) as Ledger;
   }
 
   #birth(machine: Machine, { replica }: Node, ledger: Ledger): void {
     const { name, status } = machine;
-    require(!this.#givenUp.has(inPlan(name, status?.identity)), "birth", () =>
-      `${name} is born, although it had given up`);
+    require(!this.#givenUp.has(name), "birth", () => `${name} is born, although it had given up`);
     this.#world.marks.count("reached: a node was born");
     const index = replica?.readableIndex ?? null;
     // Messages that waited for the birth may have brought a part of a snapshot.
@@ -157,64 +127,13 @@ export class Oracle {
         `${node} has compacted up to ${index}, and ${group} is not released`);
   }
 
-  /** Makes the ledger that of the survivor, whose recovery is the entry at `index`. */
-  #recover(survivor: Machine, ledger: Ledger, index: number): void {
-    const differs = (at: number): boolean => {
-      const own = survivor.disk.storage.appended.get(at);
-      return at > ledger.bornAt && own !== undefined && own.checksum !== ledger.entries.get(at)?.checksum;
-    };
-    const isSecond = ledger.configuration.recoveryTerm > 0;
-    let shared = Math.min(ledger.last, index - 1);
-    while (differs(shared)) shared -= 1;
-    // A new group keeps the lives that began before its step `split`, whatever the old group loses or revives.
-    const splitAt = Math.max(...this.ledgers.map((one) => (one.parent === ledger ? one.bornAt - 1 : 0)));
-    for (const entry of ledger.entries.values()) {
-      if (entry.index <= shared) continue;
-      this.#harm(ledger, entry);
-      if (entry.index < splitAt) this.#dispute(entry);
-    }
-    if (ledger.slots().until < ledger.slots(shared).until)
-      this.#world.marks.count("reached: a recovery lost the step split");
-    ledger.rewind(shared);
-    this.#world.marks.count("reached: a majority was given up");
-    if (isSecond) this.#world.marks.count("reached: a group was recovered again");
-    while (ledger.last < index) {
-      const entry = entryAt(survivor, ledger.last + 1);
-      this.#harm(ledger, entry);
-      if (shared < splitAt) this.#dispute(entry);
-      // The recovery commits the survivor's last entries, and one of them may be a step.
-      const logged = ledger.add(entry)?.name === GROUPS_LOG ? toLogEntry(entry) : null;
-      if (logged?.kind === "document") this.#stepped(ledger, logged.key);
-    }
-  }
-
-  #dispute(entry: Entry): void {
-    const logged = toLogEntry(entry);
-    if (logged?.kind === "create") this.#disputed.add(logged.name);
-  }
-
-  #harm(ledger: Ledger, entry: Entry): void {
-    const logged = toLogEntry(entry);
-    if (logged === null) return;
-    const name = ledger.nameIn(logged);
-    this.harmed.add(name === ALIASES_LOG && logged.kind === "document" ? logged.key : name);
-  }
-
   #commit(ledger: Ledger, entry: Entry): void {
     const { group } = ledger;
-    require(!ledger.isCancelled || this.abandoned.has(group), "one owner", () =>
-      `${group} commits, although it is cancelled`);
     const logged = toLogEntry(entry);
     const before = logged && ledger.version(ledger.nameIn(logged));
     const version = ledger.add(entry);
     this.#world.say(() => `${group} commits ${entry.index}: ${describe(entry, logged, version)}`);
     if (logged === null || version === null) return;
-    if (ledger.isCancelled) {
-      this.#harm(ledger, entry);
-      if (ledger.step(ledger.from, "cancelled") === entry.index)
-        this.#world.marks.count("reached: a group that was given up has stopped");
-      return;
-    }
     if (logged.kind === "document" && version.name === GROUPS_LOG) this.#stepped(ledger, logged.key);
     if (logged.kind === "document" && version.name === ALIASES_LOG) {
       require(this.#owner(slotOf(logged.key)) === ledger, "one owner", () =>
@@ -239,7 +158,7 @@ export class Oracle {
     const where = (): string => `entry ${index} of ${ledger.group}, about ${name}`;
     for (const record of records.slice(logged.start)) {
       // Commands have no dates here, so a repeated creation can follow a deletion.
-      const isNew = logged.kind === "create" || !this.#records.has(record) || this.harmed.has(name);
+      const isNew = logged.kind === "create" || !this.#records.has(record);
       require(isNew, "exactly once", () => `record ${record} is stored again by ${where()}`);
       this.#records.add(record);
     }
@@ -258,7 +177,6 @@ export class Oracle {
 
   /** Each life of a name that any group owns is the one that a Worker finds. */
   #checkName(name: string): void {
-    if (this.harmed.has(name)) return;
     for (const ledger of this.ledgers) {
       const version = ledger.version(name);
       if (version === null || this.#owner(version.slot) !== ledger) continue;
@@ -273,9 +191,8 @@ export class Oracle {
     const group = groupNameAt("main", at);
     const heir = this.#ledgers.get(group);
     const plan = ledger.version(GROUPS_LOG)?.documents.get(stepKey(at, "planned"));
-    const [regions, recoveryTerm] = unpack(plan?.value ?? new Uint8Array());
-    const isInDoubt = at !== ledger.from && recoveryTerm !== ledger.configuration.recoveryTerm;
-    marks.count(`reached: step ${step}${isInDoubt && step !== "cleared" ? ", in doubt" : ""}`);
+    const [regions] = unpack(plan?.value ?? new Uint8Array());
+    marks.count(`reached: step ${step}`);
     if (step === "planned") marks.count(`reached: a split by ${this.#world.plan.cause}`);
     if (step === "split" && heir === undefined) {
       for (const voter of ledger.configuration.voters.map((id) => `${ledger.group}/${id}`))
@@ -289,19 +206,8 @@ export class Oracle {
       for (const name of ledger.names) this.#checkName(name);
     }
     if (heir === undefined) return;
-    require(!heir.isCancelled || step !== "released", "rows stay", () =>
-      `${group} is released after it was cancelled`);
-    if (step === "cancelled") {
-      require(heir.step(at, "cleared") === null, "rows stay", () =>
-        `${group} is cancelled after it has cleared`);
-      const hasCommitted = heir.last > heir.bornAt;
-      require(!hasCommitted || this.abandoned.has(group), "one owner", () =>
-        `${group} is cancelled after it has committed`);
-      if (hasCommitted) marks.count("reached: a group that had committed was given up");
-      for (const entry of heir.entries.values()) this.#harm(heir, entry);
-      heir.isCancelled = true;
-    }
-    if (step !== "released" || isInDoubt) return;
+    require(step !== "cancelled", "one owner", () => `${group} is cancelled after it was split off`);
+    if (step !== "released") return;
     for (const id of toList(regions).map((_, place) => place + 1)) {
       if (this.#born.has(`${group}/${id}`)) continue;
       require(!isMember(heir.configuration, id), "rows stay", () =>
@@ -310,9 +216,6 @@ export class Oracle {
     }
   }
 }
-
-/** A node that has lost its storage may get a second plan of its name, after a forced recovery. */
-const inPlan = (node: string, identity?: Identity): string => `${node} ${identity?.origin?.recoveryTerm}`;
 
 function entryAt({ disk, name }: Machine, index: number): Entry {
   const entry = disk.storage.appended.get(index);

@@ -14,10 +14,6 @@ export interface SplitPlan extends Plan {
   readonly changeEveryMs: number;
   /** The chance that a fault strikes just when a leader writes a step of a split. */
   readonly ambush: number;
-  /** Whether one group may lose its majority for good. */
-  readonly losesMajority: boolean;
-  /** Whether splits meet several forced recoveries, with losses of storage beside them (`disaster.ts`). */
-  readonly hasDisasters: boolean;
   /** Whether members change while one is away, and former members lose their storage (`turnover.ts`). */
   readonly hasTurnover: boolean;
   /** Whether nodes get half of a snapshot, and then lead (`relay.ts`). */
@@ -28,10 +24,7 @@ export interface SplitPlan extends Plan {
   readonly paddingMax: number;
 }
 
-/**
- * A twelfth of the plans have relays. Of the rest, a quarter of those that lose a majority have disasters, and an eighth of the others
- * have turnover. Each is drawn from a stream of its own, so it changes no other plan.
- */
+/** A twelfth of the plans have relays, and an eighth of the others have turnover. Each is drawn from a stream of its own. */
 export function drawSplitPlan(seed: number): SplitPlan {
   const plan = drawMildPlan(seed);
   const regions = ["weur", "enam", "apac"];
@@ -39,9 +32,7 @@ export function drawSplitPlan(seed: number): SplitPlan {
     const options = { ...plan.options, appendBytesMax: 200, inflightMax: 1, tailEntries: 10_000 };
     return { ...plan, hasRelays: true, nodes: regions.length, regions, options };
   }
-  if (!plan.losesMajority || !new Random(seed ^ 0xd169).chance(0.25))
-    return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
-  return { ...plan, hasDisasters: true, nodes: regions.length, regions, decay: null };
+  return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
 }
 
 /** Takes the faults from the plan for one group, but makes them milder: a split needs calm moments to get anywhere. */
@@ -74,8 +65,6 @@ function drawMildPlan(seed: number): SplitPlan {
     transferEveryMs: random.chance(0.4) ? every(6) : 0,
     changeEveryMs: random.chance(0.4) ? every(15) : 0,
     ambush: random.pick([0.2, 0.5, 0.8]),
-    losesMajority: random.chance(0.4),
-    hasDisasters: false,
     hasTurnover: false,
     hasRelays: false,
     decay: seed % 4 === 3 ? random.pick(["wipe", "wipe", "damage"] as const) : null,

@@ -19,7 +19,7 @@ export async function simulateSplits(seed: number, events: number, readable = fa
   const world = new SplitWorld(seed, readable);
   const network = new Network(world);
   const report = console.error;
-  // Nodes tell an operator of forced recoveries and of damaged bytes.
+  // Nodes tell an operator of damaged bytes.
   console.error = () => {};
   let finding: string | null = null;
   try {
@@ -53,11 +53,10 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
   startClients(ground);
   startLulls(world);
   operator.start();
-  const nemesis = new Nemesis(world, network, operator);
-  nemesis.start();
+  new Nemesis(world, network, operator).start();
   if (world.plan.hasTurnover) new Turnover(world, network, operator).start();
   if (world.plan.hasRelays) world.spawn(new Relay(ground, operator).run());
-  await world.runUntil(() => world.scheduler.events >= events && !nemesis.disaster.isUnderWay);
+  await world.runUntil(() => world.scheduler.events >= events);
   let isOver = false;
   const finale = new Finale(ground, operator).run().then(() => {
     isOver = true;

@@ -21,7 +21,6 @@ export class Turnover {
   start(): void {
     const world = this.#world;
     world.repeat(2 * world.timeoutMs, () => this.#wipeFormer());
-    this.#operator.onRecovered = () => this.#wipeFormer();
     world.spawn(this.#run());
   }
 
@@ -36,7 +35,7 @@ export class Turnover {
     }
   }
 
-  /** A voter misses some changes. Then it is replaced, or it alone survives. At its return it reaches the former members first. */
+  /** A voter misses some changes. Then it is replaced. At its return it reaches the former members first. */
   async #leaveBehind(ledger: Ledger): Promise<void> {
     const { random } = this.#world;
     const { group } = ledger;
@@ -51,8 +50,7 @@ export class Turnover {
       const others = ledger.configuration.voters.filter((id) => id !== away.id);
       if (others.length > 0) await this.#replace(ledger, random.pick(others));
     }
-    if (random.chance(0.5)) this.#operator.loseMajority(group, away);
-    if (!this.#operator.isRecovering) await this.#replace(ledger, away.id);
+    await this.#replace(ledger, away.id);
     isBack = true;
     await this.#pause(8);
     this.#network.barriers.delete(barrier);
@@ -67,22 +65,18 @@ export class Turnover {
   }
 
   /**
-   * Strikes nodes that were removed or given up, and signs. Their objects can be called again afterwards. A group is spared while
+   * Strikes nodes that were removed, and signs. Their objects can be called again afterwards. A group is spared while
    * a new node pulls from it: if all its sources are gone, such a node never hears of a cancellation.
    */
   #wipeFormer(): void {
     const { machines, oracle } = this.#network;
-    const pullers = machines.filter((one) => !one.isStarted && !one.isDead && !one.isLost);
+    const pullers = machines.filter((one) => !one.isStarted && !one.isDead);
     for (const ledger of oracle.ledgers) {
       const { group, configuration } = ledger;
-      if (
-        this.#operator.isRecovering ||
-        pullers.some(({ status }) => status?.identity.origin?.group === group)
-      )
-        continue;
+      if (pullers.some(({ status }) => status?.identity.origin?.group === group)) continue;
       for (const machine of machines.filter((one) => one.group === group && one.isStarted)) {
-        const { id, isLost } = machine;
-        const isFormer = !isMember(configuration, id) && (id < configuration.nextId || isLost);
+        const { id } = machine;
+        const isFormer = !isMember(configuration, id) && id < configuration.nextId;
         if (!isFormer || !this.#isFoundWithout(machine, ledger)) continue;
         if (!this.#world.strikes(0.5, "storage lost, former member")) continue;
         machine.wipe();
@@ -96,7 +90,7 @@ export class Turnover {
     const known = new Set(regions.map((_, place) => place + 1));
     for (const id of known) {
       const one = this.#network.machine(group, id);
-      if (one === gone || one.isLost || one.status?.phase !== "started") continue;
+      if (one === gone || one.status?.phase !== "started") continue;
       for (const member of votersOf(one.status.configuration)) known.add(member);
       // A leader that is away may have missed the last changes.
       const leads = one.status.role === "leader" && one.status.configurationIndex >= configurationIndex;

@@ -1,6 +1,6 @@
 import type { LogId } from "../../../src/log/types.ts";
 import type { Document, Life, LogView } from "../../../src/log/view.ts";
-import { decodeConfiguration, type Identity, type Members } from "../../../src/raft/configuration.ts";
+import { decodeConfiguration, type Identity } from "../../../src/raft/configuration.ts";
 import type { Persist } from "../../../src/raft/ready.ts";
 import type { PlacedConfiguration } from "../../../src/raft/state.ts";
 import {
@@ -278,10 +278,6 @@ export class Disk implements Storage {
 
   start(): void {
     this.#inner.start();
-  }
-
-  setSuccessors(successors: Members): void {
-    this.#inner.setSuccessors(successors);
   }
 
   /** No fault damages rows here, so a damaged row is a finding. Rows are not checked again until the next write. */

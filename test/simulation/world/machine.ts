@@ -200,7 +200,7 @@ export class Machine implements Host {
   }
 
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    if (request.kind !== "dismiss") this.watch.deeds += 1;
+    this.watch.deeds += 1;
     const incarnation = this.#lifeAtWork;
     const step = (result: Answer | null): void => {
       this.#stepOf(incarnation, () => answer(result));
@@ -251,9 +251,7 @@ export class Machine implements Host {
 
   wakeAt(at: number): void {
     if (this.#haunting.isUnderWay) return;
-    // The leader of a recovered group calls the nodes that it gave up, also in its sleep.
-    const mayDismiss = this.leads && this.status?.configuration.recoveryTerm !== 0;
-    if (this.#sleepsWithout.length === 0 && !mayDismiss) this.watch.deeds += 1;
+    if (this.#sleepsWithout.length === 0) this.watch.deeds += 1;
     this.watch.hasAlarm = true;
     this.#nodeAlarm.ensure(at, this.now());
   }

@@ -41,7 +41,7 @@ function essence({ storage }: Machine, status: Status): string {
 /** It has no configuration to show. All else is what would persuade a node most. */
 function drawMessage(random: Random, { identity, currentTerm, commitIndex, lastIndex }: Status): Message {
   const envelope = { from: stranger, to: identity.id, term: currentTerm + random.pick([0, 1, 7]) };
-  const question = { ...envelope, configurationIndex: toIndex(0), recoveryTerm: 0 };
+  const question = { ...envelope, configurationIndex: toIndex(0) };
   const last = { lastIndex: toIndex(lastIndex + 9), lastTerm: envelope.term };
   const prev = { prevIndex: toIndex(commitIndex), prevTerm: 0, commitIndex: toIndex(lastIndex) };
   const round = random.below(100);
@@ -55,6 +55,6 @@ function drawMessage(random: Random, { identity, currentTerm, commitIndex, lastI
     { ...envelope, type: "RequestVoteResponse", granted: true },
     { ...envelope, type: "AppendEntriesAccepted", ...said },
     { ...envelope, type: "TimeoutNow", lastIndex: toIndex(lastIndex) },
-    { ...envelope, type: "Removed", term: 0, recoveryTerm: currentTerm + 7 },
+    { ...envelope, type: "Removed", term: 0 },
   ]);
 }

@@ -95,14 +95,6 @@ test("no subscription is stored until all groups have the log of the subscriptio
   expect(await Promise.all([0, 1, 2, 3].map(isMarked))).toEqual([true, true, true, true]);
 });
 
-test("a new subscription marks a group again after a forced recovery", async () => {
-  await stage.put("sub", pull);
-  nodes.loseEntries("main~c");
-  expect(await isMarked(3)).toBe(false);
-  await stage.put("other", pull);
-  expect(await isMarked(3)).toBe(true);
-});
-
 test("other groups are asked only for a missing name, and so a fork is found beside its source", async () => {
   await stage.append(b);
   expect(

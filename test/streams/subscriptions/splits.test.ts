@@ -127,21 +127,6 @@ test("a record from just before the split wakes, although the old leader dies be
   await expectWake(high);
 });
 
-test("a forced recovery marks its group again, and the records that came meanwhile wake", async () => {
-  nodes.split();
-  nodes.down.add("main~8/3");
-  await stage.put("sub", pull);
-  await report();
-  nodes.down.add("main~8/1").add("main~8/2").delete("main~8/3");
-  nodes.loseMajority("main~8");
-  // The record comes between the recovery and its repair.
-  const happen = () => nodes.fleet.ask("main~8/3", { kind: "command", command: appendTo(high) });
-  nodes.events.push({ when: "before", matches: isQuery("describe"), happen });
-  const body = { lost: [1, 2], accept_data_loss: true };
-  await nodes.isolate().sendJson("POST", "/v1/clusters/main/members/3/recover?group=8", body);
-  await expectWake(high);
-});
-
 test("an alarm takes few subscriptions while a group may still name others", async () => {
   for (let at = 0; at < 10; at += 1) await stage.put(`sub-${at}`, pull);
   nodes.split();
