@@ -274,7 +274,9 @@ describe("tokens", () => {
       "--expires",
       "1h",
     );
-    expect(made.stderr).toMatch(/^Allows read, append, on logs whose names begin with "orders\/"\. It expires /);
+    expect(made.stderr).toMatch(
+      /^Allows read, append, on logs whose names begin with "orders\/"\. It expires /,
+    );
     const bearer = withToken(made.stdout.trim());
     await program.run("logs", "create", "orders/1");
     expect((await bearer.pipe("1\n", "append", "orders/1")).code).toBe(0);

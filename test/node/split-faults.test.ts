@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { splitsIn } from "../../src/log/splits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Pulled, Request } from "../../src/transport/protocol.ts";
@@ -37,7 +38,7 @@ describe("a new node", () => {
     splitWithout(fleet, ["main~8/3"]);
     expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     fleet.wipe("main~8/2");
-    expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "absent" });
+    expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "given-up" });
     fleet.pass(1_000);
     expect(isBorn(fleet, "main~8/2")).toBe(false);
   });
@@ -237,7 +238,7 @@ describe("a node with a damaged row of a step", () => {
       fleet.host("main/1").database.sql.exec(`UPDATE entries SET ${change} WHERE name = '_groups'`);
       expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "failure" });
       fleet.pass(1_000);
-      expect(fleet.node("main/2").status()).toMatchObject({ cuts, plans: [{ at: 0x8000 }] });
+      expect(splitsIn(fleet.host("main/2").storage.steps())).toMatchObject([{ at: 0x8000 }]);
     },
   );
 

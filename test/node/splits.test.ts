@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { CATALOGUE } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
+import { NEVER, splitsIn } from "../../src/log/splits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { Node } from "../../src/node/node.ts";
@@ -273,6 +274,7 @@ describe("a group by itself", () => {
     fleet.passes = (_, to) => !to.includes("~");
     load(fleet, [low, high], 8_000);
     // Attempts begin after about 0.6, 2, 4.5 and 8.5 s.
-    expect(fleet.node("main/1").status()?.cuts).toHaveLength(3);
+    const splits = splitsIn(fleet.host("main/1").storage.steps());
+    expect(splits.filter(({ steps }) => steps.cancelled !== NEVER)).toHaveLength(3);
   });
 });

@@ -206,14 +206,14 @@ describe("a removed first node with an uncommitted change at the highest index",
   });
 });
 
-test("a look at a group that is only planned calls no node that has no region yet", async () => {
+test("a look at a group that is only planned calls none of its nodes, which may not be placed yet", async () => {
   nodes.fleet.passes = (_, to) => !to.startsWith("main~8");
   nodes.fleet.ask("main/1", { kind: "read-index" });
   nodes.fleet.ask("main/1", { kind: "split" });
   const status = vi.spyOn(nodes, "status");
   expect(await api.send("GET", "/v1/clusters/main?group=8")).toMatchObject(problem(404, "group-not-found"));
   const asked = status.mock.calls.flatMap(([{ cluster, id }]) => (cluster === "main~8" ? id : []));
-  expect(asked).toEqual([1, 2, 3]);
+  expect(asked).toEqual([]);
 });
 
 test("a split ends if only an added node knows that a lost new node was replaced", async () => {

@@ -112,7 +112,7 @@ test("leadership, members and a crash concern only the group that is named", asy
   expect(added?.identity.groups).toBe(4);
   const abort = vi.spyOn(api.nodes, "abort");
   await api.sibling().send("POST", "/v1/local/nodes/2/abort?group=c");
-  expect(abort.mock.calls).toMatchObject([[{ cluster: "main~c", id: 2 }]]);
+  expect(abort.mock.calls).toMatchObject([[{ cluster: "main~c", id: 2 }, false]]);
 });
 
 test("the cluster is ready only if each group has a leader", async () => {
