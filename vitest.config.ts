@@ -3,6 +3,7 @@ import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
 import { buildPage } from "./scripts/build-page.ts";
 import { LongFirst } from "./test/suite/order.ts";
+import { runsIn } from "./test/suite/sets.ts";
 
 // The Worker imports it.
 buildPage();
@@ -49,21 +50,26 @@ const longClusters = ["test/cluster/{archive,start}.test.ts"];
 /** What the projects `core`, `cluster` and `alone` load first. */
 const setupFiles = ["test/simulation/fatal-invariants.ts", "test/suite/properties.ts"];
 
+/** The files of a project that run in this mode: see `test/suite/sets.ts`. */
+const filesIn = (mode: string, patterns: readonly string[], exclude: readonly string[] = []): string[] =>
+  globSync(patterns, { cwd: import.meta.dirname, exclude }).filter((file) => runsIn(mode, file));
+
 /**
  * `core`, `cluster` and `alone` run in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real
  * Durable Objects; `conformance` is the public suite of the Durable Streams protocol, against a local cluster.
  */
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   test: {
     maxWorkers,
+    // Many tests crash nodes on purpose. What these log is shown only for a test that fails.
+    silent: "passed-only",
     globalSetup: "test/suite/scratch.ts",
     sequence: { sequencer: LongFirst },
     projects: [
       {
         test: {
           name: "core",
-          include: core,
-          exclude: loners,
+          include: filesIn(mode, core, loners),
           setupFiles: [...setupFiles, "test/suite/tidy.ts"],
           isolate: false,
           // Node runs the sources as they are.
@@ -74,8 +80,7 @@ export default defineConfig({
       {
         test: {
           name: "cluster",
-          include: cluster,
-          exclude: [...loners, ...longClusters],
+          include: filesIn(mode, cluster, [...loners, ...longClusters]),
           setupFiles: [...setupFiles, "test/suite/tidy.ts"],
           isolate: false,
           ...patience,
@@ -84,10 +89,14 @@ export default defineConfig({
       {
         test: {
           name: "alone",
-          include: globSync("test/**/*.test.ts", {
-            cwd: import.meta.dirname,
-            exclude: [...core, ...cluster, "test/{workerd,conformance,browser,package,examples,docs}/**"],
-          }).concat(loners, longClusters),
+          include: [
+            ...filesIn(
+              mode,
+              ["test/**/*.test.ts"],
+              [...core, ...cluster, "test/{workerd,conformance,browser,package,examples,docs}/**"],
+            ),
+            ...filesIn(mode, [...loners, ...longClusters]),
+          ],
           setupFiles,
           ...patience,
         },
@@ -95,7 +104,7 @@ export default defineConfig({
       {
         test: {
           name: "package",
-          include: ["test/package/**/*.test.ts"],
+          include: filesIn(mode, ["test/package/**/*.test.ts"]),
           globalSetup: "test/package/archive.ts",
           ...patience,
           // They install packages.
@@ -107,14 +116,14 @@ export default defineConfig({
         resolve: { tsconfigPaths: true },
         test: {
           name: "examples",
-          include: ["examples/**/*.test.ts", "test/examples/**/*.test.ts"],
+          include: filesIn(mode, ["examples/**/*.test.ts", "test/examples/**/*.test.ts"]),
           ...patience,
         },
       },
       {
         test: {
           name: "docs",
-          include: ["test/docs/**/*.test.ts"],
+          include: filesIn(mode, ["test/docs/**/*.test.ts"]),
           ...patience,
           testTimeout: 300_000,
           // Each page has a cluster, and other tests run beside them.
@@ -124,7 +133,7 @@ export default defineConfig({
       {
         test: {
           name: "conformance",
-          include: ["test/conformance/**/*.test.ts"],
+          include: filesIn(mode, ["test/conformance/**/*.test.ts"]),
           ...patience,
         },
       },
@@ -132,6 +141,8 @@ export default defineConfig({
         plugins: [
           cloudflareTest({
             main: "./test/workerd/worker.ts",
+            // The runtime would print each crash that a test asks for, and it does not know which test that was.
+            verbose: process.argv.includes("--silent=false"),
             wrangler: { configPath: "./wrangler.toml" },
             miniflare: {
               bindings: {
@@ -154,10 +165,10 @@ export default defineConfig({
         ],
         test: {
           name: "workerd",
-          include: ["test/workerd/**/*.test.ts"],
+          include: filesIn(mode, ["test/workerd/**/*.test.ts"]),
           ...patience,
         },
       },
     ],
   },
-});
+}));

@@ -5,7 +5,7 @@ import { LongFirst } from "../suite/order.ts";
 // The Worker imports it.
 buildPage();
 
-/** These tests need a real Chromium, which not every machine has. So they are not among the projects of `npm test`. */
+/** These tests need a real Chromium, which not every machine has. So they are not among the projects of `/vitest.config.ts`. */
 export default defineConfig({
   test: {
     name: "browser",
@@ -13,6 +13,7 @@ export default defineConfig({
     globalSetup: "test/suite/scratch.ts",
     sequence: { sequencer: LongFirst },
     maxWorkers: 4,
+    silent: "passed-only",
     // To load Playwright and Miniflare takes longer than many a test, so the files share processes.
     isolate: false,
     setupFiles: "test/suite/tidy.ts",

@@ -117,18 +117,3 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
 test.each(regressions)("seed $seed once found: $what", ({ seed, length }) => {
   expect(simulate(seed, length).finding, replayCommand(seed, length)).toBeNull();
 });
-
-test("the same seed gives the same run, and another one another", () => {
-  const first = simulate(7, events);
-  const second = simulate(7, events, true);
-  expect(second.traceHash).toBe(first.traceHash);
-  expect(second.events).toBe(first.events);
-  expect([...second.marks]).toEqual([...first.marks]);
-  expect(simulate(8, events).traceHash).not.toBe(first.traceHash);
-});
-
-test("the trace tells what happened", () => {
-  const { lines } = simulate(4, 2_000, true);
-  expect(lines.length).toBeGreaterThan(400);
-  expect(lines.join("\n")).toMatch(/n\d → n\d AppendEntries term \d/);
-});

@@ -1,0 +1,14 @@
+import { globSync } from "node:fs";
+import { expect, test } from "vitest";
+import { runsIn } from "./sets.ts";
+
+test("each file is either fast or slow, and runs if no set is named", () => {
+  for (const file of [...globSync("test/**/*.test.ts"), "test/new-folder/new.test.ts"]) {
+    expect(runsIn("fast", file), file).not.toBe(runsIn("slow", file));
+    expect(runsIn("test", file), file).toBe(true);
+  }
+});
+
+test.each(["raft", "log", "simulation", "workerd", "cluster"])("the fast set has tests of %s", (folder) => {
+  expect(globSync(`test/${folder}/*.test.ts`).filter((file) => runsIn("fast", file))).not.toEqual([]);
+});
