@@ -6,6 +6,8 @@ import { optionsFrom, testKnobs } from "../../src/node/options.ts";
 
 const read = (path: string): string => readFileSync(path, "utf8");
 
+const varsIn = (path: string): object => Object(parse(read(path)).vars);
+
 const namesIn = (text: string, pattern: RegExp): string[] =>
   Array.from(text.matchAll(pattern), ([, name = ""]) => name);
 
@@ -42,14 +44,14 @@ test("without variables, a node behaves as the reference says", () => {
 test.each(["wrangler.toml", "templates/project/wrangler.toml"])(
   "%s shows a few, with their defaults",
   (path) => {
-    const { vars = {} } = parse(read(path));
+    const vars = varsIn(path);
     expect(documented).toMatchObject(vars);
     expect(Object.keys(vars).length).toBeLessThanOrEqual(5);
   },
 );
 
 test("the button that deploys explains each variable that it asks for", () => {
-  const { vars = {} } = parse(read("wrangler.toml"));
+  const vars = varsIn("wrangler.toml");
   const explained = Object.keys(JSON.parse(read("package.json")).cloudflare.bindings);
   expect(new Set(explained)).toEqual(new Set(["ADMIN_TOKEN", ...Object.keys(vars)]));
 });
