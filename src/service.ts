@@ -13,7 +13,7 @@ export type RemoteJson = null | boolean | number | string | object;
 export type FollowOptions = Pick<ReadOptions, "from"> & Pick<PageOptions, "waitMs">;
 
 /**
- * The logs of the cluster `main` for the account's other Workers, through a service binding. They need no token, and may do
+ * The logs for the account's other Workers, through a service binding. They need no token, and may do
  * everything. Of an error, only the message reaches the caller; it begins with the kind of the problem.
  */
 export class TimberlineService extends WorkerEntrypoint<Env> {

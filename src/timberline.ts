@@ -5,7 +5,7 @@ import type { RouterRoute } from "hono/types";
 import { createApp } from "./api/app.ts";
 import { type AppEnv, type Env, executionOf, type Permissions } from "./http/env.ts";
 import type { LazyApp } from "./http/lazy-app.ts";
-import { setMainRegions } from "./routing/cluster.ts";
+import { setOwnRegions } from "./routing/cluster.ts";
 import { isolate } from "./routing/isolate.ts";
 import type { Region } from "./routing/regions.ts";
 import { type Api, createApi } from "./routing/visit.ts";
@@ -20,7 +20,7 @@ export function createWholeApp(api: Api): LazyApp {
 
 /** Options in code. Each option overrides its variable. */
 export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
-  /** Where the nodes of the cluster `main` live: an odd number of location hints. Like the variable `REGIONS`. */
+  /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `REGIONS`. */
   readonly regions?: readonly Region[];
   /** Web origins whose pages may use the API, or `*` for all. Like the variable `CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
@@ -45,7 +45,7 @@ export function timberline<Bindings extends object = Cloudflare.Env>({
   regions,
   ...options
 }: TimberlineOptions<Bindings> = {}): Hono<{ Bindings: Bindings }> {
-  if (regions !== undefined) setMainRegions(regions);
+  if (regions !== undefined) setOwnRegions(regions);
   return mounted(wholeApp, options);
 }
 

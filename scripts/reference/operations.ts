@@ -23,15 +23,13 @@ const notRun: readonly string[] = [
 /** Any request may have them, so docs/reference/http.md describes them once. */
 const shared: readonly string[] = ["timeout_ms", "consistency", "min_index", "access_token"];
 
-/** The operations with one of these tags, and the schemas of their bodies. Those of other clusters are the same. */
+/** The operations with one of these tags, and the schemas of their bodies. */
 export function operations(...tags: readonly string[]): string {
   const places = Object.entries({ ...document.paths, [webhook]: document.webhooks.wake ?? {} })
     .flatMap(([path, methods]) =>
       Object.entries(methods).map(([method, operation]): Place => [method.toUpperCase(), path, operation]),
     )
-    .filter(
-      ([, , { operationId, tags: own }]) => !operationId.endsWith("InCluster") && tags.includes(own[0] ?? ""),
-    )
+    .filter(([, , { tags: own }]) => tags.includes(own[0] ?? ""))
     .toSorted(byUse);
   const schemas = places.flatMap(([, , { requestBody, responses }]) =>
     [requestBody, ...Object.entries(responses).flatMap(([status, answer]) => (status < "4" ? answer : []))]

@@ -9,7 +9,7 @@ const parts: Readonly<Record<string, () => string>> = {
   "client-problems": clientProblems,
   commands: () => ofCommandLine("commands"),
   "global-options": () => ofCommandLine("options"),
-  "http-clusters": () => operations("clusters"),
+  "http-clusters": () => operations("cluster"),
   "http-consumers": () => operations("consumers"),
   "http-logs": () => operations("logs"),
   "http-records": () => operations("records"),

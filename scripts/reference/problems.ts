@@ -21,7 +21,7 @@ export function problems(): string {
       names.filter((name) => !(name in chapters)),
     ),
     chapter("Of logs and consumers", Object.keys(logProblems)),
-    chapter("Of clusters", Object.keys(clusterProblems)),
+    chapter("Of the cluster", Object.keys(clusterProblems)),
     chapter("Of WebSockets", Object.keys(sessionProblems)),
   ].join("\n\n");
 }

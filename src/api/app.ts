@@ -14,7 +14,7 @@ import { routesIn } from "../routing/lazy-routes.ts";
 import type { Api } from "../routing/visit.ts";
 
 const log = "/v1/logs/{log}";
-const cluster = "/v1/clusters/{cluster}";
+const cluster = "/v1/cluster";
 
 /** The routes, in the order of the document. */
 const modules = [
@@ -43,39 +43,30 @@ const modules = [
     listConsumers: `get ${log}/consumers`,
     deleteConsumer: `delete ${log}/consumers/{consumer}`,
   }),
-  routesIn(() => import("./clusters/clusters.ts"), "clusters", {
-    bootstrapCluster: `put ${cluster}`,
-    deleteCluster: `delete ${cluster}`,
-    undeleteCluster: `post ${cluster}/undelete`,
-    listClusters: "get /v1/clusters",
-  }),
-  routesIn(() => import("./clusters/status.ts"), "clusters", { clusterStatus: `get ${cluster}` }),
-  routesIn(() => import("./clusters/leadership.ts"), "clusters", {
+  routesIn(() => import("./clusters/status.ts"), "cluster", { clusterStatus: `get ${cluster}` }),
+  routesIn(() => import("./clusters/leadership.ts"), "cluster", {
     transferLeadership: `post ${cluster}/leader`,
     abortNode: "post /v1/local/nodes/{id}/abort",
   }),
-  routesIn(() => import("./clusters/members.ts"), "clusters", {
+  routesIn(() => import("./clusters/members.ts"), "cluster", {
     changeMembers: `post ${cluster}/members`,
     removeMember: `delete ${cluster}/members/{id}`,
   }),
-  routesIn(() => import("./clusters/splits.ts"), "clusters", {
+  routesIn(() => import("./clusters/splits.ts"), "cluster", {
     splitGroup: `post ${cluster}/groups/{group}/splits`,
     cancelSplit: `delete ${cluster}/groups/{group}/splits/{into}`,
   }),
-  routesIn(() => import("./clusters/tenants.ts"), "clusters", {
+  routesIn(() => import("./clusters/tenants.ts"), "cluster", {
     listTenants: `get ${cluster}/tenants`,
     getTenant: `get ${cluster}/tenants/{prefix}`,
     limitTenant: `put ${cluster}/tenants/{prefix}/limits`,
   }),
-  routesIn(() => import("./clusters/backup.ts"), "clusters", { backupCluster: `get ${cluster}/backup` }),
-  routesIn(() => import("./clusters/restore.ts"), "clusters", { restoreLogs: `post ${cluster}/restore` }),
+  routesIn(() => import("./clusters/backup.ts"), "cluster", { backupCluster: `get ${cluster}/backup` }),
+  routesIn(() => import("./clusters/restore.ts"), "cluster", { restoreLogs: `post ${cluster}/restore` }),
   routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
   routesIn(() => import("./service/root.ts"), "page", { pageFile: "get /page/{file}" }),
   routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz", readyz: "get /readyz" }),
-  routesIn(() => import("./service/metrics.ts"), "health", {
-    metrics: "get /metrics",
-    metricsInCluster: `get ${cluster}/metrics`,
-  }),
+  routesIn(() => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
   routesIn(() => import("./service/about.ts"), "problems", {
     listProblems: "get /problems",
     describeProblem: "get /problems/{name}",

@@ -6,22 +6,22 @@ import type { Problem } from "./problem.ts";
 /** The bindings of the Worker; docs/reference/variables.md explains the variables, and has their defaults. */
 export interface Env extends AdmittingVars {
   readonly NODES: DurableObjectNamespace;
-  /** The Durable Objects that deliver the wakes of subscriptions, one for each cluster. */
+  /** The Durable Object that delivers the wakes of subscriptions. */
   readonly DELIVERERS: DurableObjectNamespace;
   /** The name of this Worker's cluster; `main` by default. */
   readonly CLUSTER?: string;
-  /** Regions (location hints) of the cluster `main`, separated by commas: node k lives in the k-th. */
+  /** Regions (location hints) of the cluster, separated by commas: node k lives in the k-th. */
   readonly REGIONS?: string;
   /** Where all objects of this Worker must be: `eu`, `us`, or empty for anywhere. */
   readonly JURISDICTION?: string;
-  /** How many Raft groups share the logs of `main`. It counts only at the bootstrap. */
+  /** How many Raft groups share the logs. It counts only at the bootstrap. */
   readonly GROUPS?: string;
   readonly ELECTION_TIMEOUT_MS?: string;
   readonly TENANT_SHARE?: string;
   /** The required claims `iss` and `aud` of signed tokens. */
   readonly JWT_ISSUER?: string;
   readonly JWT_AUDIENCE?: string;
-  /** The claim that holds `actions`, `prefix` and `cluster`, if they are not top-level claims. */
+  /** The claim that holds `actions` and `prefix`, if they are not top-level claims. */
   readonly JWT_CLAIM?: string;
   /** Web origins whose pages may use the API, separated by commas, or `*`. */
   readonly CORS_ORIGINS?: string;
@@ -29,11 +29,11 @@ export interface Env extends AdmittingVars {
   readonly MCP?: string;
   /** "on": a log may be public. */
   readonly PUBLIC_LOGS?: string;
-  /** How long a deleted cluster can be taken back, ms. */
-  readonly ERASE_AFTER_MS?: string;
+  /** The bucket of the archive, if there is one. */
+  readonly ARCHIVE?: R2Bucket;
   /** Where scheduled backups go. */
   readonly BACKUPS?: R2Bucket;
-  /** How many backups of each cluster are kept in `BACKUPS`. */
+  /** How many backups are kept in `BACKUPS`. */
   readonly BACKUPS_KEEP?: string;
   /** The share of the requests that are written to the Worker's log: 0 to 1. */
   readonly LOG_REQUESTS?: string;
@@ -66,20 +66,12 @@ export function prefixOf({ mount }: Env): string {
   return mount?.prefix ?? "";
 }
 
-/** The tenant that a checked token belongs to. A `cluster` of null means all clusters. */
-export interface Caller {
-  readonly cluster: string | null;
-  readonly prefix: string;
-}
-
 /** The Hono environment of the Worker's routes. */
 export interface AppEnv {
   Bindings: Env;
   Variables: {
     /** The trace of a request that is written to the Worker's log. */
     traceparent?: string;
-    /** See `clusterNameIn`. */
-    cluster?: string;
     /** The prefix of the caller's token, once the token is checked. */
     tenant?: string;
     /** The limits in that token. */
@@ -87,7 +79,7 @@ export interface AppEnv {
     /** Only for a stranger: the answer, unless the log is public. See `authorizeReader`. */
     refusal?: Problem;
     /** Holds the request until its tenant's share allows it. */
-    admit?: (c: Context<AppEnv>, caller: Caller) => Promise<void>;
+    admit?: (c: Context<AppEnv>, tenant: string) => Promise<void>;
     /** When `admit` began to hold the request, ms since the epoch. */
     heldSince?: number;
   };
@@ -97,13 +89,11 @@ export interface AppEnv {
 export interface Permissions {
   /**
    * `append` also closes and fences logs, and moves consumers. `admin` creates, trims and deletes logs, and manages
-   * clusters. No action includes another.
+   * the cluster. No action includes another.
    */
   readonly actions: readonly ("read" | "append" | "admin")[];
   /** The permissions are for logs whose names begin with this prefix; `""`: for all logs. */
   readonly prefix: string;
-  /** The cluster that the permissions are for; `main` by default, null: all clusters. */
-  readonly cluster?: string | null;
   /** When the permissions end, ms since the epoch; by default, or null: never. Sessions and event streams end then. */
   readonly expiresAt?: number | null;
   /** What all logs with this prefix may use together, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */

@@ -4,7 +4,7 @@ import type { Result, Router } from "hono/router";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { TrieRouter } from "hono/router/trie-router";
 import type { AppEnv } from "./env.ts";
-import { isStreamPath, routingPath, routingPaths } from "./scope.ts";
+import { isStreamPath, routingPath } from "./scope.ts";
 
 /** Adds something to the document of the API. */
 export type Description = (document: OpenAPIRegistry) => void;
@@ -12,13 +12,7 @@ export type Description = (document: OpenAPIRegistry) => void;
 /** What a module adds to the app: handlers, and their descriptions for the document. */
 export class Routes {
   readonly descriptions: Description[] = [];
-  /** Whether each route is also served below the name of a cluster: see `inCluster`. */
-  readonly isForEachCluster: boolean;
   readonly #handlers = new Map<string, Handler<AppEnv>>();
-
-  constructor(isForEachCluster: boolean) {
-    this.isForEachCluster = isForEachCluster;
-  }
 
   /** `path` is written as in the document: `/v1/logs/{log}`. */
   on(method: string, path: string, handler: Handler<AppEnv>): void {
@@ -43,16 +37,13 @@ export type Load = (routes: Routes) => Promise<void>;
 export class LazyApp extends Hono<AppEnv> {
   readonly #modules: (() => Promise<Routes>)[] = [];
 
-  /**
-   * Adds a module. `served` has the method and the path of each of its routes, such as `get /v1/logs/{log}`. With
-   * `isForEachCluster`, the same handlers also serve `/v1/clusters/{cluster}/logs/{log}`.
-   */
-  load(served: readonly string[], load: Load, { isForEachCluster = false } = {}): void {
+  /** Adds a module. `served` has the method and the path of each of its routes, such as `get /v1/logs/{log}`. */
+  load(served: readonly string[], load: Load): void {
     let loaded: Routes | undefined;
     // Keeps the result, not the promise: if the request that began the loading is cancelled, the promise may never settle.
     const routes = async (): Promise<Routes> => {
       if (loaded !== undefined) return loaded;
-      const added = new Routes(isForEachCluster);
+      const added = new Routes();
       await load(added);
       loaded ??= added;
       return loaded;
@@ -65,9 +56,7 @@ export class LazyApp extends Hono<AppEnv> {
         handler ??= (await routes()).at(method, path);
         return handler(c, next);
       };
-      this.on(method, isForEachCluster ? routingPaths(path) : [routingPath(path)], serve);
-      const own = path.replace("/v1/clusters/{cluster}", "/v1/cluster");
-      if (own !== path) this.on(method, routingPath(own), serve);
+      this.on(method, routingPath(path), serve);
     }
   }
 

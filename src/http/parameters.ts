@@ -74,11 +74,11 @@ export const fencingToken = z
 
 export const leaseHolder = fencingToken;
 
-/** The name of a cluster. Names that begin with `_` are reserved. */
+/** The name of a cluster. */
 export const clusterName = z
   .string()
   .regex(clusterNamePattern, clusterNameRule)
-  .openapi({ description: "The cluster's name.", example: "eu" });
+  .openapi({ description: "The cluster's name.", example: "main" });
 
 /** The id of a group: see `groupIdAt`. */
 export const groupId = z

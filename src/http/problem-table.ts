@@ -142,14 +142,9 @@ export const logProblems = {
 export const clusterProblems = {
   "cluster-not-found": {
     status: 404,
-    title: "There is no such cluster",
-    description: "Bootstrap it with PUT /v1/clusters/{cluster}. Nothing was written.",
-  },
-  "cluster-deleted": {
-    status: 410,
-    title: "The cluster is deleted",
+    title: "The cluster is not bootstrapped yet",
     description:
-      "GET /v1/clusters?deleted=true shows until when it can be taken back, with POST /v1/clusters/{cluster}/undelete. Its name is not used again. Nothing was written.",
+      "The first request for logs does that, such as GET /v1/logs. If the cluster had logs before, check the variable `CLUSTER`.",
   },
   "group-not-found": {
     status: 404,
@@ -162,18 +157,6 @@ export const clusterProblems = {
     title: "There is no such node",
     description:
       "The cluster has no member with this number, or the member can't do this: `configuration` in the cluster's status lists the members. If you have just removed it, that is done. Nothing happened.",
-  },
-  "cluster-needed": {
-    status: 409,
-    title: "This cluster can't be deleted",
-    description:
-      "`main` has the list of all clusters. To delete it, delete the Worker: `npx wrangler delete`. Nothing happened.",
-  },
-  "cluster-exists": {
-    status: 409,
-    title: "The cluster exists with other regions",
-    description:
-      "`regions` lists its regions. Members are changed with POST /v1/clusters/{cluster}/members, never by bootstrapping again. Nothing was written.",
   },
   "split-refused": {
     status: 409,
@@ -217,7 +200,7 @@ export const clusterProblems = {
     status: 503,
     title: "Not all nodes of the cluster could be reached",
     description:
-      "So some nodes were not set up, deleted or taken back, or some groups lack a tenant's new limits. Send the same request again until it succeeds: it continues where this one stopped.",
+      "So some nodes were not set up or erased, or some groups lack a tenant's new limits. Send the same request again until it succeeds: it continues where this one stopped.",
     retryAfterS: 1,
   },
   "node-lost": {
@@ -271,7 +254,7 @@ export const problemTable = {
     status: 403,
     title: "The token does not allow this",
     description:
-      "The token's `actions`, `prefix` or `cluster` do not cover the request; or it is in the query, and does not expire within an hour. `detail` says which. Nothing happened.",
+      "The token's `actions` or `prefix` do not cover the request; or it is in the query, and does not expire within an hour. `detail` says which. Nothing happened.",
   },
   "origin-refused": {
     status: 403,

@@ -4,9 +4,7 @@ import type { Action, Grant } from "./auth/auth.ts";
 import type { AppEnv } from "./env.ts";
 import type { Routes } from "./lazy-app.ts";
 import { problemResponses } from "./openapi.ts";
-import { clusterName } from "./parameters.ts";
 import type { ProblemName } from "./problem-table.ts";
-import { inCluster } from "./scope.ts";
 import * as z from "./zod.ts";
 
 /** One operation of the OpenAPI document. */
@@ -16,7 +14,7 @@ export interface Operation extends Omit<RouteConfig, "request"> {
   readonly headers?: z.ZodObject;
   /** A small JSON body. If the schema is optional, the body may be missing. */
   readonly body?: z.ZodType;
-  /** The action that the token must allow on the cluster and the log in the path, or the operation's own check. */
+  /** The action that the token must allow on the log in the path, or the operation's own check. */
   readonly allows?: Action | ((c: Context<AppEnv>) => Promise<Grant>);
   /** The problems of this operation, besides the problems of any request. */
   readonly problems?: readonly ProblemName[];
@@ -26,21 +24,14 @@ export interface Operation extends Omit<RouteConfig, "request"> {
 
 /** Adds an operation to the document. */
 export function describe(routes: Routes, operation: Operation): void {
-  routes.descriptions.push((document) => {
-    document.registerPath(described(operation));
-    if (!routes.isForEachCluster) return;
-    // The document lists both forms, so generated clients have both.
-    const [path, operationId] = [inCluster(operation.path), `${operation.operationId}InCluster`];
-    document.registerPath(described({ ...operation, path, operationId }));
-  });
+  routes.descriptions.push((document) => document.registerPath(described(operation)));
 }
 
 function described(operation: Operation): RouteConfig {
   const { params, query, headers, body, content, allows, problems = [], ...config } = operation;
-  const cluster = config.path.includes("{cluster}") ? { cluster: clusterName } : {};
   const requestBody = body === undefined ? content : bodyContent(body);
   const request = {
-    params: z.object({ ...cluster, ...params?.shape }),
+    ...(params && { params }),
     ...(query && { query }),
     ...(headers && { headers }),
     ...(requestBody && { body: requestBody }),

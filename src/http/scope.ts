@@ -1,4 +1,3 @@
-import type { Context } from "hono";
 import type { Env } from "./env.ts";
 import { Problem } from "./problem.ts";
 
@@ -7,43 +6,27 @@ export function routingPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, (_, name) => (name === "path" ? ":path{.+}" : `:${name}`));
 }
 
-/** The cluster of paths that do not name one. It keeps the catalogue of the others. */
-export const MAIN = "main";
-
 /** A cluster's name has no `~` and no `/`, so it is never the name of a group or a node of another cluster. */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 export const clusterNameRule = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
 
+type Vars = Pick<Env, "CLUSTER">;
+
+const nameIn = ({ CLUSTER = "" }: Vars): string => CLUSTER.trim() || "main";
+
 /** The name of this Worker's cluster: the variable `CLUSTER`. Throws the problem `misconfigured`. */
-export function clusterNameFrom({ CLUSTER = "" }: Pick<Env, "CLUSTER">): string {
-  const name = CLUSTER.trim() || MAIN;
+export function clusterNameFrom(env: Vars): string {
+  const name = nameIn(env);
   if (clusterNamePattern.test(name)) return name;
-  throw new Problem("misconfigured", `CLUSTER is "${CLUSTER}"; it ${clusterNameRule}.`);
+  throw new Problem("misconfigured", `CLUSTER is "${name}"; it ${clusterNameRule}.`);
 }
 
-/** The cluster in a request's path. It is remembered, because a request loses its route's parameters once its answer has begun. */
-export function clusterNameIn(c: Context): string {
-  const named = c.req.param("cluster");
-  if (named !== undefined) c.set("cluster", named);
-  return named ?? c.get("cluster") ?? clusterNameFrom(c.env);
-}
+/** Whether this is the cluster that `CLUSTER` names. The objects of an earlier one live on until it is purged. */
+export const isInUse = (env: Vars, cluster: string): boolean => nameIn(env) === cluster;
 
-/** A path for `main`, such as `/v1/logs`, in its form for any cluster: `/v1/clusters/{cluster}/logs`. */
-export function inCluster(path: string): string {
-  return path.replace("/v1/", "/v1/clusters/{cluster}/");
-}
+const streamPath = /^\/v1\/stream(?:\/|$)/;
 
-/** Both forms of a path for `main`, as the router writes them. */
-export function routingPaths(path: string): string[] {
-  return [path, inCluster(path)].map(routingPath);
-}
-
-/** The Durable Streams API is below these paths. */
-export const streamPaths: readonly string[] = routingPaths("/v1/stream/*");
-
-const streamPath = /^\/v1(?:\/clusters\/[^/]+)?\/stream(?:\/|$)/;
-
-/** Whether a path is one of `streamPaths`. */
+/** Whether a path belongs to the Durable Streams API. */
 export function isStreamPath(path: string): boolean {
   return streamPath.test(path);
 }

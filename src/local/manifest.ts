@@ -34,7 +34,6 @@ export const variableNames: readonly string[] = [
   "FOLLOW_WRITERS",
   "TENANT_SHARE",
   "ARCHIVE_AFTER_BYTES",
-  "ERASE_AFTER_MS",
   "BACKUPS_KEEP",
   "TRACE",
   "LOG_REQUESTS",

@@ -58,9 +58,6 @@ export const LEASE_MS_MAX = 86_400_000;
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;
 
-/** The log in `main` that lists the other clusters. */
-export const CATALOGUE = "_clusters";
-
 /** The log whose documents are the subscriptions of its cluster. */
 export const SUBSCRIPTIONS_LOG = "_subscriptions";
 
@@ -78,7 +75,6 @@ export const GROUPS_LOG = "_groups";
 
 /** The logs that clients do not see. No split moves them: each group can have its own. */
 export const systemLogs: readonly string[] = [
-  CATALOGUE,
   SUBSCRIPTIONS_LOG,
   BACKUPS_LOG,
   TENANTS_LOG,

@@ -13,7 +13,7 @@ import type { Message } from "../raft/messages.ts";
 import { committedConfiguration, lowestConfigurationIndex } from "../raft/state.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { Boot } from "../storage/contract.ts";
-import type { Answer, FoundAnswer, FoundRequest, Offspring, Request } from "../transport/protocol.ts";
+import type { Answer, FoundAnswer, FoundRequest, Request } from "../transport/protocol.ts";
 import type { MemberMeasures, PeerStatus, Status } from "../transport/status.ts";
 import { Founding } from "./groups/founding.ts";
 import type { Host } from "./host.ts";
@@ -61,18 +61,6 @@ export class Node {
   /** The members, as far as this node knows; null for a node that belongs to no cluster. */
   get configuration(): Configuration | null {
     return this.#member?.raft.state.configuration ?? this.#boot?.identity.configuration ?? null;
-  }
-
-  /** Who else must hear of the cluster's deletion. Null for a node that belongs to no cluster. */
-  get offspring(): Offspring | null {
-    const { identity, configuration } = this;
-    if (identity === null || configuration === null) return null;
-    const ids = Array.from({ length: configuration.nextId - 1 }, (_, at) => at + 1);
-    const { all = [], bornAt = 0 } = this.#member?.splits ?? {};
-    const splits = all
-      .filter(({ steps }) => steps.planned > bornAt)
-      .map(({ at, regions }) => ({ at, regions }));
-    return { added: ids.slice(identity.regions.length), splits };
   }
 
   /**

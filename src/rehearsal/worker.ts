@@ -7,7 +7,7 @@ import { DurableObject } from "cloudflare:workers";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { Timberline } from "../client/timberline.ts";
 import type { Env } from "../http/env.ts";
-import { MAIN } from "../http/scope.ts";
+import { clusterNameFrom } from "../http/scope.ts";
 import { serveOwn } from "../own-client.ts";
 import type { NodeId } from "../raft/types.ts";
 import { places, type Region } from "../routing/regions.ts";
@@ -24,7 +24,11 @@ interface TrialEnv extends Env {
 const echoPath = "/echo";
 
 /** The bootstrap has placed the nodes, so they need no region here. */
-const addressOf = (id: number) => ({ cluster: MAIN, id: id as NodeId, region: "" });
+const addressOf = (env: Pick<Env, "CLUSTER">, id: number) => ({
+  cluster: clusterNameFrom(env),
+  id: id as NodeId,
+  region: "",
+});
 
 export default {
   async fetch(request: Request, env: TrialEnv): Promise<Response> {
@@ -34,7 +38,7 @@ export default {
     if (!env.ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
     if (pathname === trialPaths.reset) {
-      await abortNode(env.NODES, addressOf(await request.json<number>()));
+      await abortNode(env.NODES, addressOf(env, await request.json<number>()));
       return Response.json(null);
     }
     const order = await request.json<ProbeOrder>();
@@ -58,7 +62,7 @@ export class Probe extends DurableObject<TrialEnv> {
     const { region, act } = await request.json<ProbeOrder>();
     const beganAt = Date.now();
     if (typeof act === "number")
-      await linkTo(this.env.NODES, addressOf(act)).stub.fetch(`https://node${echoPath}`);
+      await linkTo(this.env.NODES, addressOf(this.env, act)).stub.fetch(`https://node${echoPath}`);
     else await perform(this.#clientIn(region as Region).log(probedLog), act);
     return Response.json(Date.now() - beganAt);
   }

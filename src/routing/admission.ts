@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { BODY_TIMEOUT_MS } from "../http/body.ts";
-import type { AppEnv, Caller } from "../http/env.ts";
+import type { AppEnv } from "../http/env.ts";
 import { type Place, payers, SMALL_BYTES } from "../http/payer.ts";
 import { Problem } from "../http/problem.ts";
 import { costMs, Pace, Shares, tenantShareOf } from "../transport/pace.ts";
@@ -30,7 +30,7 @@ export class Admission {
   }
 
   /** Waits until the request is within the share of its tenant. Throws the problem `too-many-requests`. */
-  readonly admit = async (c: Context<AppEnv>, { cluster, prefix }: Caller): Promise<void> => {
+  readonly admit = async (c: Context<AppEnv>, tenant: string): Promise<void> => {
     this.#pace ??= new Pace({
       share: tenantShareOf(c.env),
       now: () => this.#world.now(),
@@ -38,8 +38,6 @@ export class Admission {
       seesAll: () => true,
     });
     const pace = this.#pace;
-    // The tenant's cluster comes from the token, not from the path: the path may name a cluster that the token is not for.
-    const tenant = prefix && `${cluster} ${prefix}`;
     // Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up.
     const waitMs = pace.waitMs(tenant);
     if (waitMs > waitMsMax) {

@@ -6,7 +6,7 @@ import type { AppEnv } from "../http/env.ts";
 import type { Routes } from "../http/lazy-app.ts";
 import { parseMediaType } from "../http/media-type.ts";
 import { errorResponses } from "../http/openapi.ts";
-import { clusterName, deadlineQuery, TIMEOUT_MS } from "../http/parameters.ts";
+import { deadlineQuery, TIMEOUT_MS } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { describe, type Operation } from "../http/route.ts";
 import { invalidBody, queryOf, validated, validatedHeaders } from "../http/validation.ts";
@@ -23,7 +23,7 @@ export type Route = (
 /** A route's description for the OpenAPI document, the checks of its requests, and its handler. */
 interface Definition<Params, Query, Headers, Body>
   extends Pick<Operation, "summary" | "description" | "allows" | "security" | "problems" | "content"> {
-  /** The parameters in the path, except `cluster`. */
+  /** The parameters in the path. */
   readonly params?: Params;
   /** By default `timeout_ms`, or nothing if the route needs no token. Null: the query is ignored. */
   readonly query?: Query;
@@ -47,7 +47,7 @@ interface Checked<Params, Query, Headers, Body> {
   readonly query: z.output<Query>;
   readonly headers: z.output<Headers>;
   readonly body: z.output<Body>;
-  /** Begins a visit to the cluster in the path, by default within `timeout_ms`. */
+  /** Begins a visit to the cluster, by default within `timeout_ms`. */
   visit(timeoutMs?: number): Promise<Visit>;
 }
 
@@ -70,7 +70,6 @@ export function route<
 >({ handle, schemas = {}, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
-  const path = z.object({ cluster: clusterName.optional(), ...params?.shape });
   return (routes, api, place) => {
     describe(routes, { ...place, ...(!allows && { security: [] }), ...definition, query, responses });
     for (const [name, schema] of Object.entries(schemas))
@@ -83,7 +82,7 @@ export function route<
         api,
         grant,
         query: asked,
-        params: validated(path, "path", c.req.param()),
+        params: params && validated(params, "path", c.req.param()),
         headers: headers && validatedHeaders(c, headers),
         body: body && (await bodyOf(c.req.raw, body)),
         visit: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => visit(c, api, timeoutMs),
@@ -93,7 +92,7 @@ export function route<
 }
 
 function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Grant | Promise<Grant> {
-  if (allows === undefined) return { actions: [], prefix: "", cluster: null, expiresAt: null };
+  if (allows === undefined) return { actions: [], prefix: "", expiresAt: null };
   if (typeof allows === "function") return allows(c);
   return authorize(c, allows, c.req.param("log") ?? c.req.param("path") ?? "");
 }

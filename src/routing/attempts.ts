@@ -17,10 +17,6 @@ export function outcomeUnknown(cause?: unknown): Problem {
   return new Problem("outcome-unknown", detail, { cause });
 }
 
-/** The problem for a cluster that is deleted. */
-export const clusterDeleted = (cluster: string): Problem =>
-  new Problem("cluster-deleted", `The cluster ${cluster} is deleted.`);
-
 /** The problem for a group whose members have all lost their storage. Its cause tells it from a group that only has no leader now. */
 export function groupLost(group: string): Problem {
   const detail = `All nodes of ${group} have lost their storage. \`timberline status\` says what to do.`;
@@ -48,7 +44,6 @@ export const limitReached = (limit: AccountLimit | undefined): Problem =>
 export function failureProblem(reason: FailureReason, cluster: string, limit?: AccountLimit): Problem {
   if (reason === "account-limit") return limitReached(limit);
   if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
-  if (reason === "cluster-deleted") return clusterDeleted(cluster);
   const noLeader = `No leader of the cluster ${cluster} answered in time. Its status shows which nodes answer.`;
   const full = `The storage of the cluster ${cluster} has no room for this. Trim or delete logs.`;
   const older = "Some nodes don't run the new version yet, or don't answer, so their version is not known.";
@@ -86,8 +81,6 @@ export class Attempts {
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
   #limit: AccountLimit | undefined;
-  /** How many answers in a row said that the cluster is deleted. */
-  #deleted = 0;
   #hasMetEmpty = false;
   #hasBootstrapped = false;
   #hasSurveyed = false;
@@ -123,14 +116,8 @@ export class Attempts {
   note(reason: FailureReason, limit: AccountLimit | undefined): void {
     this.#limit ??= limit;
     this.#last = reason;
-    this.#deleted = reason === "cluster-deleted" ? this.#deleted + 1 : 0;
     if (reason === "no-such-cluster") this.#hasMetEmpty = true;
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
-  }
-
-  /** Whether all members said that the cluster is deleted. A single one may not know yet that the deletion was undone. */
-  isDeleted(members: number): boolean {
-    return this.#deleted >= members;
   }
 
   /** Whether to survey the group. True only once, when as many attempts have failed as it has members, and one of them was empty. */

@@ -14,39 +14,21 @@ import type { Nodes } from "./world.ts";
 /**
  * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
  * first, so if two callers name different regions, one fails. It also fixes the number of groups, so the other groups come
- * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems `cluster-exists`, `node-lost` and
- * `cluster-incomplete`. `isListed`: the catalogue has the cluster, so its bootstrap was completed before.
+ * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems
+ * `node-lost` and `cluster-incomplete`.
  */
-export async function bootstrap(
-  nodes: Nodes,
-  cluster: Cluster,
-  timeoutMs: number,
-  isListed = false,
-): Promise<SetUp> {
-  const incomplete = `Not all nodes of the cluster ${cluster.name} could be reached. Send the same request again.`;
-  return reachingAll(timeoutMs, setUpAll(nodes, cluster, timeoutMs, isListed), incomplete);
+export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<void> {
+  const incomplete = `Not all nodes of the cluster ${cluster.name} could be reached.`;
+  await reachingAll(timeoutMs, setUpAll(nodes, cluster, timeoutMs), incomplete);
 }
 
-/** Whether a bootstrap did anything, and how many groups the cluster has. That may differ from the wish. */
-interface SetUp {
-  readonly isNew: boolean;
-  readonly groups: number;
-}
-
-async function setUpAll(
-  nodes: Nodes,
-  cluster: Cluster,
-  timeoutMs: number,
-  isListed: boolean,
-): Promise<SetUp> {
+async function setUpAll(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<void> {
   // A group that was split off is only ever born. Empty nodes under its name would serve its slots without its logs.
-  if (!groupsOf(cluster).some(({ name }) => name === cluster.name))
-    return { isNew: false, groups: cluster.groups };
-  const first = await setUp(nodes, cluster, timeoutMs, isListed);
+  if (!groupsOf(cluster).some(({ name }) => name === cluster.name)) return;
+  const groups = await setUp(nodes, cluster, timeoutMs);
   // A later group is set up alone if an earlier bootstrap did not come to it.
-  const others = clusterNameOf(cluster.name) === cluster.name ? groupsOf(cluster, first.groups).slice(1) : [];
-  const results = await Promise.all(others.map((group) => setUp(nodes, group, timeoutMs, isListed)));
-  return { ...first, isNew: [first, ...results].some(({ isNew }) => isNew) };
+  const others = clusterNameOf(cluster.name) === cluster.name ? groupsOf(cluster, groups).slice(1) : [];
+  await Promise.all(others.map((group) => setUp(nodes, group, timeoutMs)));
 }
 
 /** The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over. */
@@ -60,17 +42,18 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
   }
 }
 
-async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number, isListed: boolean): Promise<SetUp> {
+/** Returns how many groups the cluster has. That may differ from the wish. */
+async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<number> {
   const seen = await survey(nodes, wish.members, timeoutMs);
   const groups = groupsSeen(seen) ?? wish.groups;
   const cluster = { ...wish, groups };
   const present = membersFound(seen, cluster);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
-  const other = seen.statuses.find(({ identity }) => String(identity.regions) !== String(cluster.regions));
-  if (other) throw clusterExists(cluster.name, other.identity);
+  const isOther = seen.statuses.some(({ identity }) => String(identity.regions) !== String(cluster.regions));
+  if (isOther) throw begunOtherwise(cluster);
   const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
-  const hasStarted = isListed || seen.statuses.some(({ phase }) => phase === "started");
+  const hasStarted = seen.statuses.some(({ phase }) => phase === "started");
   if (empty.length > 0 && (hasStarted || (await nodes.witness(witnessOf(cluster), null)) !== null)) {
     // The others may still wait for their start, and they can serve without the lost ones.
     await Promise.all(
@@ -80,14 +63,14 @@ async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number, isListed: b
   }
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
-  if (isOver) return { isNew: false, groups };
+  if (isOver) return groups;
   // A node that is not empty may have voted. If it lost its storage now, another call would set it up again.
   const [first, ...others] = empty;
   if (first !== undefined) await prepare(nodes, cluster, first);
   await Promise.all(others.map((member) => prepare(nodes, cluster, member)));
   await nodes.witness(witnessOf(cluster), { groups, lastId: cluster.members.length });
   await Promise.all(cluster.members.map((member) => startPrepared(nodes, member)));
-  return { isNew: true, groups };
+  return groups;
 }
 
 /** How many groups the cluster has, as its nodes say. Null: none has an identity. */
@@ -114,8 +97,7 @@ async function assertNoneLost(nodes: Nodes, { name }: Cluster, empty: readonly N
 async function prepare(nodes: Nodes, cluster: Cluster, member: NodeAddress): Promise<void> {
   const identity = bootstrapIdentity(cluster.name, member.id, cluster.regions);
   if (await nodes.prepare(member, { ...identity, ...inIdentity(cluster.groups) })) return;
-  const status = await nodes.status(member);
-  throw clusterExists(cluster.name, status?.identity ?? { regions: [] });
+  throw begunOtherwise(cluster);
 }
 
 /** Starts a prepared node. Throws the problem `node-lost`. */
@@ -156,11 +138,6 @@ export async function leaveSigns(
   ]);
 }
 
-/** The problem for a cluster that exists with other regions, or with another number of groups. */
-export function clusterExists(
-  name: string,
-  { regions, groups = 1 }: Pick<Identity, "regions" | "groups">,
-): Problem {
-  const detail = `The cluster ${name} exists with the regions ${regions.join(", ")}${groups > 1 ? ` and ${groups} groups` : ""}.`;
-  return new Problem("cluster-exists", detail, { members: { regions, ...inIdentity(groups) } });
-}
+/** The problem if the variables have changed since the bootstrap began. */
+const begunOtherwise = ({ name }: Cluster): Problem =>
+  new Problem("cluster-incomplete", `The bootstrap of ${name} began with other regions or groups.`);

@@ -5,7 +5,7 @@ import type { AppEnv } from "../http/env.ts";
 import type { ProblemOutput } from "../http/openapi.ts";
 import { Problem } from "../http/problem.ts";
 import type { ProblemName } from "../http/problem-table.ts";
-import { clusterNameIn } from "../http/scope.ts";
+import { clusterNameFrom } from "../http/scope.ts";
 import { unpack } from "../log/packed.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import { answerWish, cacheOf, freshS, type KeptPage, requestOf, type Wish } from "./page-cache.ts";
@@ -21,12 +21,7 @@ const callsMax = 28;
 const windowsMs = [16_000, 8_000, 4_000, 2_000, 1_000];
 
 /** The problems that would tell a stranger which names exist. */
-const absences: readonly ProblemName[] = [
-  "log-not-found",
-  "log-gone",
-  "cluster-not-found",
-  "cluster-deleted",
-];
+const absences: readonly ProblemName[] = ["log-not-found", "log-gone"];
 
 /** Reads pages of one log through the cache, for one request whose token is checked. Without a cache it reads the same way. */
 export class CachedReader implements Pages {
@@ -44,7 +39,7 @@ export class CachedReader implements Pages {
     this.#api = api;
     this.#openBell = openBell;
     this.#options = options;
-    this.#subject = { cluster: clusterNameIn(c), log, tenant: c.get("tenant") ?? "" };
+    this.#subject = { cluster: clusterNameFrom(c.env), log, tenant: c.get("tenant") ?? "" };
   }
 
   /** As `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */

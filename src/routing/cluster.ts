@@ -17,7 +17,7 @@ export const NODES_MAX = 7;
  */
 export interface Cluster {
   readonly name: string;
-  /** How many groups the cluster had at its bootstrap. For `main` this may be only a wish: `Roster.exact` has the true number. */
+  /** How many groups the cluster had at its bootstrap. This may be only a wish: `Roster.exact` has the true number. */
   readonly groups: number;
   /** Set for a group that a split has made. It has no bootstrap. */
   readonly isSplitOff?: true;
@@ -57,22 +57,22 @@ export function isClusterSize(size: number): boolean {
   return size % 2 === 1 && size <= NODES_MAX;
 }
 
-/** The regions of `main`, if the variable `REGIONS` is not set. */
+/** The regions of the cluster, if the variable `REGIONS` is not set. */
 const regionsByDefault = "wnam,enam,weur";
 
 /**
- * The regions of `main`, if code sets them. They apply to the whole Worker: its objects need them too, and run the same code when
+ * The regions of the cluster, if code sets them. They apply to the whole Worker: its objects need them too, and run the same code when
  * they start.
  */
 let regionsInCode: readonly string[] | null = null;
 
-/** Sets the regions of `main`. They override the variable `REGIONS`. */
-export function setMainRegions(regions: readonly string[]): void {
+/** Sets the regions of the cluster. They override the variable `REGIONS`. */
+export function setOwnRegions(regions: readonly string[]): void {
   regionsInCode = regions;
 }
 
-/** The regions of `main`. Throws the problem `misconfigured`. */
-export function mainRegions(env: Env): readonly string[] {
+/** The regions of the cluster. Throws the problem `misconfigured`. */
+export function ownRegions(env: Env): readonly string[] {
   const regions =
     regionsInCode ?? (env.REGIONS ?? regionsByDefault).split(",").map((region) => region.trim());
   const unknown = regions.find((region) => !isRegion(region));
@@ -88,28 +88,27 @@ export function mainRegions(env: Env): readonly string[] {
   return regions;
 }
 
-/** How many groups `main` gets at its bootstrap. Throws the problem `misconfigured`. */
-function mainGroups({ GROUPS = "" }: Env): number {
+/** How many groups the cluster gets at its bootstrap. Throws the problem `misconfigured`. */
+function groupsWished({ GROUPS = "" }: Env): number {
   const groups = groupCounts.find((count) => String(count) === (GROUPS.trim() || "1"));
   if (groups !== undefined) return groups;
   throw new Problem("misconfigured", `GROUPS is "${GROUPS}"; it must be one of ${groupCounts.join(", ")}.`);
 }
 
-let lastMain:
-  | (Record<"regions" | "groups" | "jurisdiction", unknown> & { readonly cluster: Cluster })
-  | null = null;
+let last: (Record<"regions" | "groups" | "jurisdiction", unknown> & { readonly cluster: Cluster }) | null =
+  null;
 
-/** The cluster `main` at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
-export function mainCluster(env: Env): Cluster {
+/** This Worker's cluster at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
+export function ownCluster(env: Env): Cluster {
   const regions = regionsInCode ?? env.REGIONS ?? regionsByDefault;
   const { GROUPS: groups, JURISDICTION: jurisdiction } = env;
   const name = clusterNameFrom(env);
   if (
-    lastMain?.cluster.name !== name ||
-    lastMain.regions !== regions ||
-    lastMain.groups !== groups ||
-    lastMain.jurisdiction !== jurisdiction
+    last?.cluster.name !== name ||
+    last.regions !== regions ||
+    last.groups !== groups ||
+    last.jurisdiction !== jurisdiction
   )
-    lastMain = { regions, groups, jurisdiction, cluster: clusterOf(name, mainRegions(env), mainGroups(env)) };
-  return lastMain.cluster;
+    last = { regions, groups, jurisdiction, cluster: clusterOf(name, ownRegions(env), groupsWished(env)) };
+  return last.cluster;
 }

@@ -8,7 +8,6 @@ import {
   openSocket,
   prepareNode,
   startNode,
-  tellDeletion,
 } from "../transport/calls.ts";
 import { assertSameJurisdiction, markJurisdiction, type NodesEnv, nodesOf } from "./jurisdiction.ts";
 import { type Api, createApi } from "./visit.ts";
@@ -16,7 +15,7 @@ import type { Call, Nodes, World } from "./world.ts";
 
 /**
  * Nodes that are Durable Objects of this account. `status` and `prepare` also throw the problem `misconfigured`, so that no
- * bootstrap makes a second `main` in another jurisdiction.
+ * bootstrap makes the cluster a second time in another jurisdiction.
  */
 export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);
@@ -34,7 +33,6 @@ export function objectNodes(env: NodesEnv): Nodes {
     },
     start: (address) => startNode(namespace, address),
     witness: (address, news) => askWitness(namespace, address, news),
-    tellDeletion: (address, deletion) => tellDeletion(namespace, address, deletion),
     socket: (address, opening, timeoutMs) => openSocket(namespace, address, opening, timeoutMs),
     abort: (address, erase) => abortNode(namespace, address, erase),
   };
@@ -61,7 +59,7 @@ export const isolate: World = {
 const requestTimeoutMs = 10_000;
 
 /**
- * The API for the object with this id, which asks clusters itself. It stays in its own jurisdiction, whatever the variable
+ * The API for the object with this id, which asks the cluster itself. It stays in its own jurisdiction, whatever the variable
  * says. `begin` starts a call.
  */
 export function ownCalls(

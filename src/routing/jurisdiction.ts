@@ -1,6 +1,6 @@
 import { type Env, isLocal } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
-import { MAIN } from "../http/scope.ts";
+import { firstSlotOf } from "../log/slot.ts";
 import { jurisdictionAt } from "../transport/calls.ts";
 import type { NodeAddress } from "../transport/protocol.ts";
 import { isJurisdiction, type Jurisdiction, regionsWithin } from "./regions.ts";
@@ -52,24 +52,24 @@ function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamesp
   }
 }
 
-/** The nodes of `main` outside of all jurisdictions that keep the mark. Each has it, in case another loses its storage. */
-const markers = [1, 2, 3];
+/** The nodes of the first group outside of all jurisdictions that keep the mark. Each has it, in case another loses its storage. */
+export const markers = [1, 2, 3];
 
 /**
  * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with a wrong variable
- * would take `main` for a new cluster: see decision 28. Throws the problem `misconfigured` then, and `TransportError`.
+ * would take the cluster for a new one: see decision 28. Throws the problem `misconfigured` then, and `TransportError`.
  */
 export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
-  if (empty.cluster === MAIN && markers.includes(empty.id)) await ask(env, empty, false);
+  if (firstSlotOf(empty.cluster) === 0 && markers.includes(empty.id)) await ask(env, empty, false);
 }
 
 /**
- * Fixes the jurisdiction, if this node is the first of `main`. Without a jurisdiction, the node's own identity does that. Throws
+ * Fixes the jurisdiction, if this node is the first of its cluster. Without a jurisdiction, the node's own identity does that. Throws
  * as `assertSameJurisdiction`.
  */
 export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
-  if (node.cluster !== MAIN || node.id !== 1 || inForce(env) === "") return;
-  // The witness of a `main` without a jurisdiction knows of it even if its first nodes are empty.
+  if (firstSlotOf(node.cluster) !== 0 || node.id !== 1 || inForce(env) === "") return;
+  // The witness of a cluster without a jurisdiction knows of it even if its first nodes are empty.
   await ask(env, { ...node, id: 0 }, false);
   // All are asked before one is marked: an empty object may be a lost member of a cluster that runs.
   for (const marks of [false, true]) for (const id of markers) await ask(env, { ...node, id }, marks);
@@ -84,10 +84,10 @@ async function ask(env: NodesEnv, marker: NodeAddress, marks: boolean): Promise<
   if (found === null || found === own) return;
   const detail =
     found === ""
-      ? `This Worker's clusters were made without a jurisdiction. Remove JURISDICTION = "${own}"`
-      : `This Worker's clusters were made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
+      ? `The cluster ${marker.cluster} was made without a jurisdiction. Remove JURISDICTION = "${own}"`
+      : `The cluster ${marker.cluster} was made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
   throw new Problem(
     "misconfigured",
-    `${detail}, and they serve as before. To move them, restore a backup in a new Worker.`,
+    `${detail}, and it serves as before. To move it, restore a backup in a new Worker.`,
   );
 }

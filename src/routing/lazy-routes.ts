@@ -6,7 +6,7 @@ type Method = Parameters<Route>[2]["method"];
 
 /**
  * Adds routes to an app, which imports their module at the first request. Each route has the name under which the module exports
- * it, which is its `operationId`. Logs, sessions and streams are also below each cluster.
+ * it, which is its `operationId`.
  */
 export function routesIn<Name extends string>(
   load: () => Promise<Record<NoInfer<Name>, Route>>,
@@ -16,7 +16,6 @@ export function routesIn<Name extends string>(
   const all = Object.values<string>(places);
   // Hono passes a HEAD to the route of GET, and `crossOrigin` answers OPTIONS.
   const served = all.filter((place) => !/^(head|options) /.test(place));
-  const isForEachCluster = all.every((place) => / \/v1\/(logs|sessions|stream)/.test(place));
   return (app, api) => {
     const add = async (routes: Routes): Promise<void> => {
       const module = await load();
@@ -25,6 +24,6 @@ export function routesIn<Name extends string>(
         module[name](routes, api, { method, path, operationId: name, tags: [tag] });
       }
     };
-    app.load(served, add, { isForEachCluster });
+    app.load(served, add);
   };
 }

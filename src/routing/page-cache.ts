@@ -7,12 +7,12 @@ import { STRANGERS } from "../http/auth/strangers.ts";
 import { type AppEnv, type Env, executionOf } from "../http/env.ts";
 import { TIMEOUT_MS } from "../http/parameters.ts";
 import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
-import { clusterNameIn } from "../http/scope.ts";
+import { clusterNameFrom } from "../http/scope.ts";
 import { pack } from "../log/packed.ts";
 import { isEmpty } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import { type FoundPage, type OpenBell, PageReader } from "./page-reader.ts";
-import { type Api, newest } from "./visit.ts";
+import { type Api, clusterFor, newest } from "./visit.ts";
 import { callOf } from "./world.ts";
 
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
@@ -23,6 +23,7 @@ export const SETTLED_S = 3_600;
 
 /** What a reader asks the cache for. All of it is in the URL, so it is the key. The reader's token is checked before. */
 export interface Wish {
+  /** Only changes the key, so that no page of an earlier cluster is served under a new name. */
   readonly cluster: string;
   readonly log: string;
   /** The tenant that pays for the work of the nodes. */
@@ -63,12 +64,11 @@ export function cacheOf(c: Context<AppEnv>): PageCache | null {
 }
 
 /**
- * Asks the cache to drop the pages of a log, or of the whole cluster. Nothing waits for this, because no promise depends on it:
+ * Asks the cache to drop the pages of a log. Nothing waits for this, because no promise depends on it:
  * Cloudflare allows only a few purges a minute.
  */
-export function purge(c: Context<AppEnv>, log?: string): void {
-  const cluster = clusterNameIn(c);
-  const purged = cacheOf(c)?.purge(log === undefined ? cluster : `${cluster}/${log}`);
+export function purge(c: Context<AppEnv>, log: string): void {
+  const purged = cacheOf(c)?.purge(`${clusterNameFrom(c.env)}/${log}`);
   if (purged !== undefined) c.executionCtx.waitUntil(purged.catch(() => undefined));
 }
 
@@ -89,7 +89,7 @@ export async function answerWish(
     const headers = {
       // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
       "Cache-Control": `s-maxage=${kept.isSettled ? SETTLED_S : freshS(kept.page)}`,
-      "Cache-Tag": `${wish.cluster},${wish.cluster}/${wish.log}`,
+      "Cache-Tag": `${wish.cluster}/${wish.log}`,
     };
     return new Response(pack([kept]) as Uint8Array<ArrayBuffer>, { headers });
   } catch (error) {
@@ -99,14 +99,12 @@ export async function answerWish(
 
 /** Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits meaningless. */
 async function read(wish: Wish, c: Context<AppEnv>, api: Api, openBell: OpenBell): Promise<KeptPage> {
-  const { world, directory } = api;
+  const { world } = api;
   const { log, from, tenant, endsAt = 0 } = wish;
   const onlyPublic = tenant === STRANGERS;
   c.set("tenant", tenant);
   const call = callOf(c, world, TIMEOUT_MS);
-  const cluster = await (onlyPublic
-    ? directory.resolveForAnyone(call, wish.cluster, world.now())
-    : directory.resolve(call, wish.cluster));
+  const cluster = await clusterFor(api, call);
   const options = { ...wish, ...newest, timeout_ms: TIMEOUT_MS, onlyPublic };
   const reader = new PageReader(c, { api, call, cluster }, log, options, openBell);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));

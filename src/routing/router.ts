@@ -1,7 +1,6 @@
 import { Problem } from "../http/problem.ts";
-import { clusterNameFrom } from "../http/scope.ts";
 import type { OutcomeOf } from "../log/outcome.ts";
-import { clusterNameOf } from "../log/slot.ts";
+import { firstSlotOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
 import { votersIn } from "../raft/configuration.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
@@ -92,7 +91,7 @@ export class Router {
       // If an earlier attempt may have happened, before a split, this is `outcome-unknown`.
       if (answer.reason === "moved") throw attempts.problem();
       const next = this.#hints.failed(present, this.#order(call, present), target, answer);
-      if (isFinal(answer) || attempts.isDeleted(present.members.length)) throw attempts.problem();
+      if (isFinal(answer)) throw attempts.problem();
       if (answer.reason === "outcome-unknown" && !isRepeatable) {
         if (!target.mayHandOn && next.node !== target.node) await this.wake(call, cluster, next.node);
         throw attempts.problem();
@@ -132,8 +131,7 @@ export class Router {
       const hasNewMembers = this.#roster.present(cluster) !== present;
       // After such a failure, each node is asked only once: neither an overloaded node nor an archive that is down should get
       // more requests.
-      const isHopeless =
-        isFinal(answer) || ["archive-unavailable", "cluster-deleted"].includes(answer.reason);
+      const isHopeless = isFinal(answer) || answer.reason === "archive-unavailable";
       if (isHopeless && !hasNewMembers && at + 1 >= order.length) throw attempts.problem();
       await this.#pause(call, cluster, attempts, hasNewMembers);
       if (this.#roster.present(cluster) === present) continue;
@@ -148,12 +146,10 @@ export class Router {
     return this.#silent.takeSurvey(this.#roster.present(cluster), this.#world.now());
   }
 
-  /** Waits between two attempts. If nodes are empty, it creates `main` instead, or surveys the group. */
+  /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or surveys the group. */
   async #pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
-    const isOfMain = clusterNameOf(cluster.name) === clusterNameFrom(call.env);
-    const mayCreate =
-      cluster.name === clusterNameFrom(call.env) || (isOfMain && this.#roster.groups(cluster) !== null);
+    const mayCreate = firstSlotOf(cluster.name) === 0 || this.#roster.groups(cluster) !== null;
     if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
       return this.#create(call, cluster, attempts);
     if (!attempts.takeSurvey(this.#roster.present(cluster).members.length)) return attempts.pause(isNamed);
@@ -161,7 +157,7 @@ export class Router {
     if (emptiness === "lost") throw attempts.problem(groupLost(cluster.name));
   }
 
-  /** Sets up a group of `main`, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
+  /** Sets up a group, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
   async #create(call: Call, cluster: Cluster, attempts: Attempts): Promise<void> {
     try {
       await bootstrap(call.nodes, this.#roster.exact(cluster), attempts.leftMs() / 2);

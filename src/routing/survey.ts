@@ -1,6 +1,4 @@
 import { within } from "../http/body.ts";
-import { MAIN } from "../http/scope.ts";
-import { clusterNameOf } from "../log/slot.ts";
 import { type Configuration, isMember, membersOf } from "../raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { AccountLimit } from "../transport/account-limit.ts";
@@ -190,8 +188,8 @@ export async function search(
   const [witnessed, asked] = [await asking, [...known, ...group.members, ...(await later)]];
   // Only answers after that of the witness show a loss, because another caller may be setting the nodes up.
   if (witnessed !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);
-  // Only the first groups of `main` get requests before they are set up.
-  const mayBeNew = clusterNameOf(group.name) === MAIN && !group.isSplitOff;
+  // Only the groups of the bootstrap get requests before they are set up.
+  const mayBeNew = !group.isSplitOff;
   if (mayBeNew && witnessed === null && isEmpty(seen))
     return { seen: { ...seen, emptiness: "new" }, groups: null };
   const isKnown = witnessed !== null && witnessed !== "unreachable";

@@ -1,4 +1,3 @@
-import { MAIN } from "../http/scope.ts";
 import { clusterNameOf, firstSlotOf, groupNameAt } from "../log/slot.ts";
 import type { Cut } from "../log/splits.ts";
 import type { Members } from "../raft/configuration.ts";
@@ -163,12 +162,9 @@ export class Roster {
 
   /**
    * The known groups of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
-   * Null: no node of `main` has answered yet. The catalogue has the first groups of the other clusters. The list stays the same
-   * object until there is news.
+   * Null: no node has answered yet. The list stays the same object until there is news.
    */
   groups(cluster: Cluster): readonly Cluster[] | null {
-    if (!this.#groups.has(cluster.name) && clusterNameOf(cluster.name) !== MAIN)
-      this.learnGroups(cluster, cluster.groups);
     return this.#groups.get(cluster.name) ?? null;
   }
 

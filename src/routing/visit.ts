@@ -1,7 +1,6 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
 import type { Problem } from "../http/problem.ts";
-import { clusterNameIn } from "../http/scope.ts";
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
 import type { Command, Settings } from "../log/types.ts";
 import { type Index, toIndex } from "../raft/types.ts";
@@ -15,8 +14,8 @@ import type {
   QueryRequest,
   QueryResult,
 } from "../transport/protocol.ts";
-import type { Cluster } from "./cluster.ts";
-import { Directory } from "./directory.ts";
+import { reachingAll } from "./bootstrap.ts";
+import { type Cluster, ownCluster } from "./cluster.ts";
 import { type Found, Groups, type LogQuery } from "./groups.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
@@ -30,35 +29,49 @@ export interface Visit {
   readonly cluster: Cluster;
 }
 
-/** Begins a visit that ends within `timeoutMs`. Throws the problem `cluster-not-found`. */
+/** Begins a visit that ends within `timeoutMs`. Throws the problem `misconfigured`. */
 export async function visit(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<Visit> {
   const call = callOf(c, api.world, timeoutMs);
-  return { api, call, cluster: await api.directory.resolve(call, clusterNameIn(c)) };
+  return { api, call, cluster: await clusterFor(api, call) };
+}
+
+/** How long the check of a changed jurisdiction may take, ms. */
+const checkMs = 5_000;
+
+/** The variable `JURISDICTION`, as each isolate has used it so far. */
+const jurisdictions = new WeakMap<Api, string>();
+
+/**
+ * The cluster of a call. An isolate can outlive a change of `JURISDICTION`. It then knows other groups, and would go to their
+ * objects at once. So it asks the first nodes, which notice a wrong jurisdiction. Throws the problem `misconfigured`.
+ */
+export async function clusterFor(api: Api, { env, nodes }: Call): Promise<Cluster> {
+  const cluster = ownCluster(env);
+  const { JURISDICTION: jurisdiction = "" } = env;
+  if (jurisdiction !== (jurisdictions.get(api) ?? jurisdiction)) {
+    const asked = Promise.all(cluster.members.map((member) => nodes.status(member)));
+    await reachingAll(checkMs, asked, "JURISDICTION has changed, and can't be checked now.");
+  }
+  jurisdictions.set(api, jurisdiction);
+  return cluster;
 }
 
 /** The time until a call's deadline, ms. */
 export const leftMs = ({ api, call }: Pick<Visit, "api" | "call">): number => call.deadline - api.world.now();
 
-/** State that all resources share in the memory of one isolate: known leaders, members, groups and clusters. */
+/** State that all resources share in the memory of one isolate: known leaders, members and groups. It is kept by the names of groups, so a new `CLUSTER` inherits none of it. */
 export interface Api {
   readonly world: World;
   readonly router: Router;
   readonly groups: Groups;
   readonly roster: Roster;
-  readonly directory: Directory;
 }
 
 /** Creates the state of an isolate. */
 export function createApi(world: World): Api {
   const roster = new Roster();
   const router = new Router(world, roster);
-  return {
-    world,
-    router,
-    groups: new Groups(router, roster),
-    roster,
-    directory: new Directory(router),
-  };
+  return { world, router, groups: new Groups(router, roster), roster };
 }
 
 /** The parameters of every read, see `consistencyQuery`. */

@@ -3,8 +3,8 @@ import type { AppEnv, Env } from "../http/env.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "../transport/answers.ts";
-import type { Deletion, Witnessed } from "../transport/calls.ts";
-import type { Carried, NodeAddress, Offspring, Reply, Request } from "../transport/protocol.ts";
+import type { Witnessed } from "../transport/calls.ts";
+import type { Carried, NodeAddress, Reply, Request } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
 import { type Place, placeOf } from "./regions.ts";
 
@@ -66,7 +66,7 @@ export interface AskOptions {
   readonly knownIndex: Index;
 }
 
-/** The nodes of all clusters, for the router. Every method throws `TransportError`. */
+/** The nodes of all groups, for the router. Every method throws `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
   /** The node's status. Null: it belongs to no cluster. */
@@ -77,8 +77,6 @@ export interface Nodes {
   start(address: NodeAddress): Promise<boolean>;
   /** What a witness remembers, after it has stored `news`. Null: nothing. */
   witness(address: NodeAddress, news: Witnessed | null): Promise<Witnessed | null>;
-  /** Tells a node that its cluster is deleted, or serves again. Null: it belongs to no cluster. */
-  tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number): Promise<Response>;
   /** Local clusters only: the node loses its memory, as if it had crashed. `erase`: all its storage too. */

@@ -62,7 +62,7 @@ function nullIfLost(error: unknown): null {
  */
 export async function openBell(at: Visit, log: string, after: FoundPage): Promise<Bell | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
-  const grant = { actions: [], prefix: log, cluster: clusterNameOf(at.cluster.name), expiresAt: null };
+  const grant = { actions: [], prefix: log, expiresAt: null };
   const opening = { face: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
   const socket = (await openSocket(at, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;

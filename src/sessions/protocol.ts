@@ -54,7 +54,7 @@ export type Face = "session" | "tail" | "events" | "bell";
 /** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
 export interface SocketTerms extends Omit<Carried, "slot"> {
   readonly face: Face;
-  /** The name of the cluster, as tokens and problems have it. */
+  /** The name of the cluster, as problems have it. */
   readonly cluster: string;
   /** Only for a session that an alias has led to its group: the name that the client chose, and the alias's slot. */
   readonly alias?: { readonly log: string; readonly slot: number };

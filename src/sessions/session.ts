@@ -87,11 +87,11 @@ export class Session implements TailHome {
     this.#wire = wire;
     this.#node = node;
     this.#fixed = fixed;
-    const { grant, cluster, face, tenant = "" } = fixed;
+    const { grant, face, tenant = "" } = fixed;
     this.tenant = tenant;
     this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
     this.isBell = face === "bell";
-    const mayAppend = allows(grant, "append", cluster, grant.prefix);
+    const mayAppend = allows(grant, "append", grant.prefix);
     this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
     this.#asked = askedFor(node, fixed);
     this.#appends = new AppendQueue(this.#asked);
@@ -224,7 +224,7 @@ export class Session implements TailHome {
 
   async #append(message: AppendMessage, characters: number): Promise<Answer> {
     const { grant, cluster } = this.#fixed;
-    assertAllowed(grant, "append", cluster, message.log);
+    assertAllowed(grant, "append", message.log);
     const { room } = this.#node;
     if (!room.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
     room.take(this.tenant, characters);
@@ -240,7 +240,7 @@ export class Session implements TailHome {
   async #tail(message: TailMessage): Promise<Answer> {
     const { grant, cluster } = this.#fixed;
     const { tail: id, log, credit } = message;
-    assertAllowed(grant, "read", cluster, log);
+    assertAllowed(grant, "read", log);
     const found = await this.#tails.reserve(id, credit, () => openTail(this.#asked, message, cluster));
     const give = (): void => {
       this.deliver(tailingText(id, this.#tails.begin(id, found)));

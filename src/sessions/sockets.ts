@@ -1,3 +1,5 @@
+import type { Env } from "../http/env.ts";
+import { isInUse } from "../http/scope.ts";
 import type { Host } from "../node/host.ts";
 import type { Node } from "../node/node.ts";
 import type { SocketFace } from "../node/object/socket-face.ts";
@@ -45,6 +47,7 @@ const askTimeoutMs = 10_000;
 /** What the sockets need from their object. */
 interface SocketParts {
   readonly state: DurableObjectState;
+  readonly env: Pick<Env, "CLUSTER">;
   readonly node: Node;
   readonly host: Host;
   /** Runs an input to the node. If it throws, the object is dropped. */
@@ -70,13 +73,16 @@ export class Sockets implements SocketFace, SessionNode {
   #firstExpiresAt = Number.POSITIVE_INFINITY;
 
   constructor(parts: SocketParts) {
-    const { state, node, host, tailOptions } = parts;
+    const { state, env, node, host, tailOptions } = parts;
     this.#parts = parts;
     this.tails = new FanOut(() => node.replica, host, tailOptions);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
       const saved = socket.deserializeAttachment() as SessionState | null;
       if (saved === null) continue;
+      // A socket can outlive a deployment. Its client must not go on writing to a cluster that nobody else sees any more.
+      if (socket.readyState === WebSocket.OPEN && !isInUse(env, saved.cluster))
+        socket.close(closeCodes.moved, "the Worker has another cluster now");
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved.tenant ?? "");
       else this.#add(socket, saved);
     }

@@ -35,7 +35,7 @@ export const createHeaders = z.object({
   "stream-forked-from": z
     .string()
     .optional()
-    .describe("The source of a fork: the path of another stream of this cluster on this server."),
+    .describe("The source of a fork: the path of another stream on this server."),
   "stream-fork-offset": parsedText(parseOffset, "must be an offset of this server")
     .optional()
     .describe("Where in its source the fork begins; by default at the source's end."),
@@ -71,7 +71,7 @@ export const createStream = route({
     const expiry = expiryOf(headers);
     const wish = forkWishOf(headers, (path) => sourceName(c, path));
     const given = contentTypeOf(c.req.raw.headers);
-    if (wish !== null) assertMayFork(c, grant, wish.sourceName);
+    if (wish !== null) assertMayFork(grant, wish.sourceName);
     const body = await readMessages(c.req.raw);
     const at = await visit();
     // If a fork has no source, the leader reports that.

@@ -4,7 +4,6 @@ import { type AppEnv, prefixOf } from "../http/env.ts";
 import { logName, TIMEOUT_MS } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { describe } from "../http/route.ts";
-import { clusterNameFrom, clusterNameIn } from "../http/scope.ts";
 import { invalidParameter } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import type { Refusal } from "../log/outcome.ts";
@@ -17,7 +16,7 @@ import { endHeaders } from "./headers.ts";
 /** How long a request may take, ms, without its wait. */
 export const REQUEST_TIMEOUT_MS = TIMEOUT_MS;
 
-/** Finds the cluster of a request. Throws the problem `cluster-not-found`. */
+/** Begins a visit. Throws the problem `misconfigured`. */
 export function visitStreams(c: Context<AppEnv>, api: Api): Promise<Visit> {
   return visit(c, api, REQUEST_TIMEOUT_MS);
 }
@@ -41,16 +40,16 @@ export const preflightStream: Route = (routes, _api, place) =>
     responses: { 204: { description: "The answer (Fetch Standard, CORS).", headers: preflightHeaderDocs } },
   });
 
-const streamPath = /^\/v1(?:\/clusters\/([^/]+))?\/stream\/(.+)$/;
+const streamPath = /^\/v1\/stream\/(.+)$/;
 
-/** The log in `Stream-Forked-From`, the path of a stream of the same cluster. Throws `invalid-request`. */
+/** The log in `Stream-Forked-From`, the path of a stream. Throws `invalid-request`. */
 export function sourceName(c: Context<AppEnv>, header: string): string {
   const prefix = prefixOf(c.env);
   const below = header.startsWith(prefix) ? header.slice(prefix.length) : "";
-  const [, cluster = clusterNameFrom(c.env), path = ""] = streamPath.exec(below) ?? [];
+  const [, path = ""] = streamPath.exec(below) ?? [];
   const name = logName.safeParse(tryDecodeURIComponent(path));
-  if (name.success && cluster === clusterNameIn(c)) return name.data;
-  throw invalidParameter("header", "stream-forked-from", "must be the path of a stream of this cluster");
+  if (name.success) return name.data;
+  throw invalidParameter("header", "stream-forked-from", "must be the path of a stream of this server");
 }
 
 /** Why a stream is not created, with the protocol's status (§4.2, §5.1). */

@@ -4,7 +4,6 @@ import { type AppEnv, prefixOf } from "../http/env.ts";
 import type { LazyApp } from "../http/lazy-app.ts";
 import type { ProblemOutput } from "../http/openapi.ts";
 import { Problem } from "../http/problem.ts";
-import { routingPaths, streamPaths } from "../http/scope.ts";
 import { routesIn } from "../routing/lazy-routes.ts";
 import type { Api } from "../routing/visit.ts";
 import { headerDocs } from "./header-docs.ts";
@@ -55,17 +54,14 @@ const secure: MiddlewareHandler = async (c, next) => {
  */
 export function streamRoutes(app: LazyApp, api: Api): void {
   const shared = crossOrigin(app, streamsFace);
-  for (const path of streamPaths) app.use(path, secure, shared);
-  const reserved = routingPaths("/v1/stream/__ds/*");
+  app.use("/v1/stream/*", secure, shared);
+  const reserved = "/v1/stream/__ds/*";
   app.on("ALL", reserved, protocolErrors);
-  app.load(
-    servedOfSubscriptions,
-    async (routes) =>
-      (await import("./subscriptions/subscription-routes.ts")).subscriptionRoutes(routes, api),
-    { isForEachCluster: true },
+  app.load(servedOfSubscriptions, async (routes) =>
+    (await import("./subscriptions/subscription-routes.ts")).subscriptionRoutes(routes, api),
   );
   // A slash in a path may also be written %2F.
-  app.on("ALL", [...reserved, ...routingPaths("/v1/stream/:reserved{__ds%2[Ff].*}")], (c) => {
+  app.on("ALL", [reserved, "/v1/stream/:reserved{__ds%2[Ff].*}"], (c) => {
     throw new Problem("route-not-found", `There is no ${c.req.method} ${prefixOf(c.env)}${c.req.path}.`);
   });
   for (const addTo of modules) addTo(app, api);

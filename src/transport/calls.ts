@@ -5,7 +5,7 @@ import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
-import type { Answer, Failure, FailureReason, NodeAddress, Offspring, Reply, Request } from "./protocol.ts";
+import type { Answer, Failure, FailureReason, NodeAddress, Reply, Request } from "./protocol.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
 import type { Status } from "./status.ts";
 import { type After, Clocks } from "./time.ts";
@@ -26,7 +26,7 @@ export const paths = {
   start: "/start",
   witness: "/witness",
   jurisdiction: "/jurisdiction",
-  deletion: "/deletion",
+  erase: "/erase",
   abort: "/abort",
   socket: "/socket",
 } as const;
@@ -183,28 +183,13 @@ export function jurisdictionAt(
   return control(nodes, address, paths.jurisdiction, { mark });
 }
 
-/** The news that a cluster is deleted, or serves again. */
-export interface Deletion {
-  readonly cluster: string;
-  /** Grows with each change, so that a late call undoes nothing. At least 1. */
-  readonly version: number;
-  /** When its nodes erase their storage, ms since the epoch; null: never, because the cluster serves again. */
-  readonly eraseAt: number | null;
-  /** The nodes erase their storage now: nobody can take the cluster back any more. */
-  readonly isErased: boolean;
-}
-
 /**
- * Tells a node of a deletion, or that it was taken back. The first call restarts the node, so only the second call gets an
- * answer. Null: the node belongs to no cluster. Throws `TransportError`.
+ * Erases all that an object holds. The first call restarts a node, so only the second call gets an answer. Throws
+ * `TransportError`.
  */
-export async function tellDeletion(
-  nodes: DurableObjectNamespace,
-  address: NodeAddress,
-  deletion: Deletion,
-): Promise<Offspring | null> {
-  const tell = () => control<Offspring | null>(nodes, address, paths.deletion, deletion);
-  return tell().catch(tell);
+export async function eraseNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
+  const erase = () => control(nodes, address, paths.erase);
+  await erase().catch(erase);
 }
 
 /**
@@ -269,7 +254,6 @@ function post<T>(
 const refusals: Readonly<Record<number, FailureReason>> = {
   // The node runs an older version, which does not know the request.
   400: "upgrade-under-way",
-  410: "cluster-deleted",
 };
 
 const origin = "https://node";

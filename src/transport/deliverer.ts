@@ -10,8 +10,7 @@ export const delivererPaths = {
   delays: "/delays",
   owners: "/owners",
   keys: "/keys",
-  forget: "/forget",
-  settle: "/settle",
+  erase: "/erase",
 } as const;
 
 /** The cluster of a deliverer. The deliverer is placed in the first of these regions when it is first reached. */
@@ -61,27 +60,13 @@ export class NewsLink {
   }
 }
 
-/**
- * Announces that a cluster with this version in the catalogue will be deleted or taken back. If that change is interrupted, the
- * deliverer completes it. Throws `TransportError`.
- */
-export async function settleLater(
+/** Erases all that the deliverer of an earlier cluster holds. Throws `TransportError`. */
+export async function eraseDeliverer(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,
-  version: number,
 ): Promise<void> {
-  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.settle, version, newsTimeoutMs);
-  if (!ok) throw new TransportError(`the deliverer of ${cluster.name} can't settle a deletion`);
-}
-
-/** Makes the deliverer of a cluster forget everything, because this version has deleted it. Throws `TransportError`. */
-export async function forgetSubscriptions(
-  deliverers: DurableObjectNamespace,
-  cluster: DeliveredCluster,
-  version: number,
-): Promise<void> {
-  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.forget, version, newsTimeoutMs);
-  if (!ok) throw new TransportError(`the deliverer of ${cluster.name} does not forget`);
+  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.erase, null, newsTimeoutMs);
+  if (!ok) throw new TransportError(`the deliverer of ${cluster.name} is still in use`);
 }
 
 /**

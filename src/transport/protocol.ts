@@ -20,14 +20,6 @@ export interface NodeAddress {
   readonly region: string;
 }
 
-/** The nodes that came after the first ones of a group, as far as one of its nodes knows. The catalogue does not name them. */
-export interface Offspring {
-  /** The nodes that were added to the group, removed ones included. */
-  readonly added: readonly NodeId[];
-  /** The group's own splits, at any step. Even the nodes of a cancelled plan may hold rows. */
-  readonly splits: readonly Cut[];
-}
-
 /** A request to a node, from the Worker or from a follower on the Worker's behalf. */
 export type Request = Carried &
   (
@@ -514,8 +506,6 @@ export const failureReasons = [
   "moved",
   /** This node belongs to no cluster. */
   "no-such-cluster",
-  /** Its cluster is deleted. */
-  "cluster-deleted",
 ] as const;
 
 export type FailureReason = (typeof failureReasons)[number];

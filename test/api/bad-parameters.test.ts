@@ -133,7 +133,7 @@ describe("a parameter that is refused:", () => {
 
 describe("a log's name that is refused:", () => {
   test.each([
-    "_clusters",
+    "_tenants",
     ".",
     "%2E%2E%2Fx",
     "a%2F..%2Fb",

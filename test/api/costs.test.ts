@@ -122,14 +122,12 @@ function* withText(schema: Schema, text: string): Generator<unknown> {
   if (additionalProperties !== false) yield { ...whole, [text]: text };
 }
 
-/** The operations of the API. Below a cluster's name those of logs and streams are the same again. */
+/** The operations of the API. */
 const operations = Object.entries<Schema>(document.paths).flatMap(([path, item]) =>
-  Object.entries<Schema>(item)
-    .filter(([, { operationId }]) => !operationId.endsWith("InCluster"))
-    .map(([method, operation]) => ({ method, path, ...operation })),
+  Object.entries<Schema>(item).map(([method, operation]) => ({ method, path, ...operation })),
 );
 
-const valid: Readonly<Record<string, string>> = { cluster: "main", id: "1", name: "internal" };
+const valid: Readonly<Record<string, string>> = { id: "1", name: "internal" };
 
 /** The path of an operation, with values for its parameters. */
 const pathOf = (path: string, values: Readonly<Record<string, string>> = {}): string =>

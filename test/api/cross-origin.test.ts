@@ -48,7 +48,7 @@ function expectShared(answer: Answered): void {
 }
 
 test("the routes are those of all faces", () => {
-  const sample = ["/v1/logs/a/records", "/v1/clusters/a/logs/a", "/v1/stream/a", "/openapi.json", "/metrics"];
+  const sample = ["/v1/logs/a/records", "/v1/cluster", "/v1/stream/a", "/openapi.json", "/metrics"];
   expect(paths).toEqual(expect.arrayContaining(sample));
 });
 

@@ -9,8 +9,6 @@ type Paths = Readonly<
 
 /** Those of one kind of operation, which the document names there. Any operation may answer with the others. */
 const special = new Set(Object.keys({ ...logProblems, ...clusterProblems, ...sessionProblems }));
-special.delete("cluster-not-found");
-special.delete("cluster-deleted");
 
 /** Some tests send thousands of requests. */
 const checked = new Set<string>();

@@ -19,13 +19,12 @@ import type { AskOptions, Nodes } from "../../src/routing/world.ts";
 import { decodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
 import type { Storage } from "../../src/storage/contract.ts";
 import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
-import type { Deletion, Witnessed } from "../../src/transport/calls.ts";
+import type { Witnessed } from "../../src/transport/calls.ts";
 import type {
   Answer,
   Failure,
   FailureReason,
   NodeAddress,
-  Offspring,
   OutcomeAnswer,
   QueryRequest,
   Reply,
@@ -85,8 +84,6 @@ export class FakeNodes implements Nodes {
   /** Every object that was reached, and the region it was reached with. */
   readonly touched = new Map<string, string>();
   readonly aborted: number[] = [];
-  /** What each node ("main/2") was told last of its cluster's deletion. */
-  readonly deletions = new Map<string, Deletion>();
   /** The clock of the leader, ms since the epoch. */
   clock = 1_700_000_000_000;
   readonly membership = new FakeMembership();
@@ -170,12 +167,6 @@ export class FakeNodes implements Nodes {
     return this.witnessed.get(cluster) ?? null;
   }
 
-  async tellDeletion(address: NodeAddress, deletion: Deletion): Promise<Offspring | null> {
-    this.#reach(address);
-    this.deletions.set(nameOf(address), deletion);
-    return null;
-  }
-
   /** The nodes of `main` have no place for a socket, so readers wait in their calls. */
   refuseSockets(): void {
     for (const id of [1, 2, 3]) this.socketFaults.set(`main/${id}`, 429);
@@ -218,8 +209,6 @@ export class FakeNodes implements Nodes {
   }
 
   #answer(address: NodeAddress, request: Request, options: AskOptions, leader: number | null): Answer {
-    if ((this.deletions.get(nameOf(address))?.eraseAt ?? null) !== null)
-      return failure("cluster-deleted", null);
     const node = this.#nodes.get(nameOf(address));
     if (node?.phase !== "started") return failure("no-such-cluster", null);
     if (isForeign(request, firstSlotsOf(node.identity))) return failure("moved", null);

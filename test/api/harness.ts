@@ -2,6 +2,8 @@ import { Hono } from "hono";
 import type { AppEnv, Env } from "../../src/http/env.ts";
 import type { Command } from "../../src/log/types.ts";
 import { toIndex } from "../../src/raft/types.ts";
+import { bootstrap } from "../../src/routing/bootstrap.ts";
+import { ownCluster } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import { createWholeApp, mounted, type TimberlineOptions } from "../../src/timberline.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
@@ -66,6 +68,19 @@ export class Harness {
   sibling(): Harness {
     const other = new Harness(this.#vars);
     return Object.assign(other, { nodes: this.nodes });
+  }
+
+  /** The same isolate after a deployment has changed these variables. */
+  deployed(vars: Vars): Harness {
+    const other = Object.assign(new Harness({ ...this.#vars, ...vars }), { nodes: this.nodes });
+    other.#app = this.#app;
+    other.execution = this.execution;
+    return other;
+  }
+
+  /** Sets the nodes up, as the first request for logs does. This isolate learns nothing of them. */
+  bootstrap(): Promise<void> {
+    return bootstrap(this.nodes, ownCluster(this.#vars as Env), 10_000);
   }
 
   /** The same as a part of another app, below `prefix`. */

@@ -165,7 +165,7 @@ function* acts(): Generator<readonly [string, () => unknown]> {
   }
   yield ["frames of empty records", () => send("POST", records, frames, new Uint8Array(8 * mebibyte - 100))];
   for (const [name, piece] of Object.entries(packedShapes))
-    yield [`${name} in a restore`, () => send("POST", "/v1/clusters/main/restore", steps, packed(piece))];
+    yield [`${name} in a restore`, () => send("POST", "/v1/cluster/restore", steps, packed(piece))];
   yield* actsOnLargeLog();
 }
 
@@ -182,7 +182,7 @@ function* actsOnLargeLog(): Generator<readonly [string, () => unknown]> {
   yield ["an export of the large log", () => drain(`${path}/export`)];
   yield [
     "a backup of the large log",
-    async () => assert.ok((await drain("/v1/clusters/main/backup")) > isolateMb * mebibyte),
+    async () => assert.ok((await drain("/v1/cluster/backup")) > isolateMb * mebibyte),
   ];
 }
 

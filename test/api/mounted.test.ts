@@ -84,7 +84,9 @@ describe("below a prefix", () => {
 });
 
 test("without variables, the cluster is where wrangler.toml says", async () => {
-  const { regions } = (await new Harness().send("PUT", "/v1/clusters/main")).json;
+  const api = new Harness();
+  await api.bootstrap();
+  const regions = [...api.nodes.touched.values()];
   expect(readFileSync("wrangler.toml", "utf8")).toContain(`REGIONS = "${regions.join(",")}"`);
 });
 
@@ -97,7 +99,7 @@ describe("with a login of the site", () => {
     api.nodes.sockets.length = 0;
     return api;
   }
-  const admin: Permissions = { actions: ["read", "append", "admin"], prefix: "", cluster: null };
+  const admin: Permissions = { actions: ["read", "append", "admin"], prefix: "" };
   const own: Permissions = { actions: ["read"], prefix: "u/ann/", expiresAt: 5_000 };
   const as = (name: string) => ({ Cookie: name });
 
@@ -124,7 +126,7 @@ describe("with a login of the site", () => {
       api.request("GET", path, { headers: { ...upgrade, ...headers } });
     expect((await open("/log/v1/sessions", as("ann"))).status).toBe(101);
     expect((await open("/log/v1/logs/u%2Fann%2Fa/records", as("ann"))).status).toBe(101);
-    const grant = { prefix: "u/ann/", cluster: "main", expiresAt: 5_000 };
+    const grant = { prefix: "u/ann/", expiresAt: 5_000 };
     const tail = { prefix: "u/ann/a", expiresAt: 5_000 };
     expect(api.nodes.sockets).toMatchObject([{ opening: { grant } }, { opening: { grant: tail } }]);
     expect((await open("/log/v1/sessions", {})).status).toBe(401);
@@ -164,12 +166,7 @@ describe("with a login of the site", () => {
       expect([answer.status, answer.headers.get("Cache-Control")]).toEqual([200, "private, no-cache"]);
       expect(answer.headers.get("ETag")).not.toBeNull();
     }
-    for (const path of [
-      "/log/v1/logs",
-      "/log/v1/logs/s/consumers",
-      "/log/v1/clusters/main",
-      "/log/metrics",
-    ]) {
+    for (const path of ["/log/v1/logs", "/log/v1/logs/s/consumers", "/log/v1/cluster", "/log/metrics"]) {
       const answer = await api.send("GET", path, { headers });
       expect([path, answer.headers.get("Cache-Control")]).toEqual([path, "no-store"]);
     }

@@ -25,8 +25,8 @@ describe("a request that no route takes", () => {
     ["POST", "/v1/logs", "GET, HEAD"],
     ["PATCH", "/v1/logs/a", "GET, HEAD, PUT, DELETE"],
     ["PUT", "/v1/logs/a/records", "GET, HEAD, POST"],
-    ["PATCH", "/v1/clusters/c", "GET, HEAD, PUT, DELETE"],
-    ["OPTIONS", "/v1/clusters/c/logs/a", "GET, HEAD, PUT, DELETE"],
+    ["PATCH", "/v1/cluster", "GET, HEAD"],
+    ["OPTIONS", "/v1/logs/a", "GET, HEAD, PUT, DELETE"],
     ["POST", "/healthz", "GET, HEAD"],
   ])("%s %s says what the path takes", async (method, path, allow) => {
     const answer = await api.send(method, path);
@@ -47,7 +47,7 @@ describe("a request that misses a route by little hears of it:", () => {
     ["/v1/logs/a/b", "/v1/logs/a%2Fb"],
     ["/v1/logs/a/b/c/records", "/v1/logs/a%2Fb%2Fc/records"],
     ["/v1/logs/a/b/consumers/c", "/v1/logs/a%2Fb/consumers/c"],
-    ["/v1/clusters/c/logs/a/b/trim", "/v1/clusters/c/logs/a%2Fb/trim"],
+    ["/v1/logs/a/b/trim", "/v1/logs/a%2Fb/trim"],
   ])("%s, %s", async (path, nearby) => {
     expect((await api.send("GET", path)).json.detail).toBe(`There is no ${path}. Do you mean ${nearby}?`);
   });
@@ -76,7 +76,7 @@ describe("the root", () => {
     ]);
   });
 
-  test.each(["/openapi.json", "/problems", "/v1/clusters/main", "/v1/logs", "/metrics", "/readyz"])(
+  test.each(["/openapi.json", "/problems", "/v1/cluster", "/v1/logs", "/metrics", "/readyz"])(
     "leads to %s",
     async (path) => {
       await api.send("PUT", "/v1/logs/a");
@@ -146,11 +146,9 @@ describe("health", () => {
     beforeEach(async () => {
       api = new Harness({ ADMIN_TOKEN: "secret" });
     });
-    const bootstrap = () =>
-      api.send("PUT", "/v1/clusters/main", { headers: { Authorization: "Bearer secret" } });
 
     test("once a leader serves", async () => {
-      await bootstrap();
+      await api.bootstrap();
       expect(await api.send("GET", "/readyz")).toMatchObject({ status: 200, json: { status: "ready" } });
       api.nodes.leaders.set("main", null);
       expect(await readiness()).toBe(503);
@@ -160,13 +158,13 @@ describe("health", () => {
     test("which makes no cluster, and asks no node for anything but how it is", async () => {
       expect(await readiness()).toBe(503);
       expect(api.nodes.asked).toEqual([]);
-      await bootstrap();
+      await api.bootstrap();
       expect(await readiness()).toBe(200);
       expect(api.nodes.asked).toEqual([]);
     });
 
     test("which a leader without its majority has not", async () => {
-      await bootstrap();
+      await api.bootstrap();
       api.nodes.down.add("main/2");
       expect(await readiness()).toBe(200);
       api.nodes.down.add("main/3");
@@ -174,7 +172,7 @@ describe("health", () => {
     });
 
     test("which is not asked for again within a second", async () => {
-      await bootstrap();
+      await api.bootstrap();
       expect(await readiness()).toBe(200);
       api.nodes.leaders.set("main", null);
       expect((await api.send("GET", "/readyz")).status).toBe(200);
@@ -182,7 +180,7 @@ describe("health", () => {
     });
 
     test("which one client at a time asks the nodes for, and all others hear the last answer", async () => {
-      await bootstrap();
+      await api.bootstrap();
       expect(await readiness()).toBe(200);
       const answer = Promise.withResolvers<Status | null>();
       const status = vi.spyOn(api.nodes, "status").mockReturnValue(answer.promise);

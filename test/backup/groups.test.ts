@@ -41,7 +41,7 @@ async function lived(groups: number): Promise<Harness> {
   await done(api.appendRecords(b, { data: "after the fork" }));
   for (const name of [a, fork])
     await done(api.sendJson("PUT", `/v1/logs/${name}/consumers/reader`, { position: 1 }));
-  await done(api.sendJson("PUT", "/v1/clusters/main/tenants/c:/limits", { logs: 7 }));
+  await done(api.sendJson("PUT", "/v1/cluster/tenants/c:/limits", { logs: 7 }));
   return api;
 }
 
@@ -232,7 +232,7 @@ describe("a backup of several groups", () => {
 
 describe("a request with steps for several groups", () => {
   const send = (api: Harness, steps: readonly object[]) =>
-    api.send("POST", "/v1/clusters/main/restore", { body: new Uint8Array(pack(steps)) });
+    api.send("POST", "/v1/cluster/restore", { body: new Uint8Array(pack(steps)) });
   const step = (name: string, one: object) => ({ kind: "restore", name, from: "file", step: one });
   const begin = (name: string, sourceName?: string) => {
     const forked = sourceName === undefined ? null : { sourceName, anchor: 0, subOffset: 0 };

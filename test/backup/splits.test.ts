@@ -33,7 +33,7 @@ async function lived(): Promise<Splitting> {
   await done(api.send("DELETE", `/v1/logs/${reused}`));
   await make(reused, high);
   await done(api.sendJson("PUT", `/v1/logs/${high}/consumers/reader`, { position: 1 }));
-  await done(api.sendJson("PUT", "/v1/clusters/main/tenants/t/limits", { logs: 7 }));
+  await done(api.sendJson("PUT", "/v1/cluster/tenants/t/limits", { logs: 7 }));
   return cluster;
 }
 
@@ -191,7 +191,7 @@ describe("a backup", () => {
 
 describe("a restore", () => {
   const send = (api: Harness, steps: readonly object[]) =>
-    api.send("POST", "/v1/clusters/main/restore", { body: new Uint8Array(pack(steps)) });
+    api.send("POST", "/v1/cluster/restore", { body: new Uint8Array(pack(steps)) });
 
   test("follows splits that come between its calls", async () => {
     const { api: original } = await lived();

@@ -15,7 +15,7 @@ describe("leadership", () => {
     for (let move = 0; move < 10; move += 1) {
       const node = (move % 3) + 1;
       const init = { body: JSON.stringify({ node }), headers: { "Content-Type": "application/json" } };
-      moves.push(await send(cluster.url, "POST", "/v1/clusters/main/leader", init));
+      moves.push(await send(cluster.url, "POST", "/v1/cluster/leader", init));
     }
     writer.abort();
     const count = await written;

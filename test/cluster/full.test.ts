@@ -73,7 +73,7 @@ test("a full cluster refuses records and logs, serves all else, and takes record
     await send(url, "PUT", "/v1/logs/first/consumers/c", json({ position: 1 })),
     await send(url, "POST", "/v1/logs/first/fence", json({ token: "mine" })),
     await send(url, "POST", "/v1/logs/second/close"),
-    await send(url, "POST", "/v1/clusters/main/leader", json({ node: 2 })),
+    await send(url, "POST", "/v1/cluster/leader", json({ node: 2 })),
   ];
   expect(answers.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
 

@@ -32,12 +32,9 @@ async function send({ url }: LocalCluster, vars: object, route: string, json?: o
 /** Requests of each kind, for logs of all groups. */
 const requests: readonly (readonly [string, object?])[] = [
   ["GET /readyz"],
-  ["GET /v1/clusters/main"],
+  ["GET /v1/cluster"],
   ["GET /metrics"],
-  ["GET /v1/clusters"],
   ["GET /v1/logs"],
-  ["PUT /v1/clusters/main"],
-  [`PUT /v1/clusters/${secret}-new`],
   [`PUT /v1/stream/${secret}`],
   [`PUT ${subscription}`, { type: "pull-wake", pattern: secret, wake_stream: `wakes/${secret}` }],
   ...[0, 1, 2, 3, 4, 5].map((n) => [`PUT /v1/logs/${secret}-${n}`] as const),
@@ -71,7 +68,7 @@ describe("a Worker with a jurisdiction", () => {
     return [...new Set([...objects].flatMap(([id, { jurisdiction }]) => (has(id) ? [jurisdiction] : [])))];
   }
 
-  test("makes all nodes and deliverers there, also for a split, a new member and another cluster", async () => {
+  test("makes all nodes and deliverers there, also for a split and a new member", async () => {
     const receiver = await new Receiver().start();
     onTestFinished(() => receiver.stop());
     const webhook = { type: "webhook", pattern: secret, webhook: { url: receiver.url } };
@@ -89,9 +86,8 @@ describe("a Worker with a jurisdiction", () => {
         (group) => group.leader !== null && group.split === undefined,
       );
     await expect.poll(state, { interval: 200 }).toEqual([true, true, true]);
-    expect(await send(local, {}, `PUT /v1/clusters/${secret}`, { regions: ["eeur"] })).toBe("201");
 
-    const made = ["deliverer main", "node main~4/1", "node main~8/4", `node ${secret}/1`];
+    const made = ["deliverer main", "node main~4/1", "node main~8/4"];
     await expect.poll(() => namesIn("eu")).toEqual(expect.arrayContaining(made));
     expect(namesIn("")).toEqual(["node main/0", "node main/1", "node main/2", "node main/3"]);
     expect(placesOfSecret()).toEqual(["eu"]);
@@ -109,10 +105,7 @@ describe("a Worker with a jurisdiction", () => {
   test("refuses regions outside of it, and a jurisdiction that it does not know", async () => {
     const outside = 'names "enam", which is outside the jurisdiction eu. Use only weur and eeur;';
     const before = objects.size;
-    expect(await send(local, {}, "PUT /v1/clusters/far", { regions: ["weur", "eeur", "enam"] })).toContain(
-      `400 The body ${outside}`,
-    );
-    expect(await send(local, {}, "POST /v1/clusters/main/members", { add: [{ region: "enam" }] })).toContain(
+    expect(await send(local, {}, "POST /v1/cluster/members", { add: [{ region: "enam" }] })).toContain(
       `400 The body ${outside}`,
     );
     expect(await send(local, { REGIONS: "weur,enam,wnam" }, "GET /v1/logs")).toContain(
@@ -123,11 +116,7 @@ describe("a Worker with a jurisdiction", () => {
   });
 
   test("refuses to serve with another one or with none, and stores nothing outside", async () => {
-    for (const vars of [anywhere, us]) {
-      await expectRefusals(local, vars, reason);
-      // This isolate knows the cluster, and must still not call objects of that name.
-      expect(await send(local, vars, `GET /v1/clusters/${secret}/logs`)).toContain(reason);
-    }
+    for (const vars of [anywhere, us]) await expectRefusals(local, vars, reason);
     expect(placesOfSecret()).toEqual(["eu"]);
     expect([...namesIn(""), ...namesIn("us")].join()).not.toContain(secret);
     expect((await client().log(secret).page()).records).toMatchObject([{ data: secret }]);
@@ -155,14 +144,14 @@ describe("a Worker without a jurisdiction", () => {
     expect(await new Timberline({ url: local.url }).cluster().status()).not.toHaveProperty("jurisdiction");
     await expectRefusals(local, { ...eu, isNew: true }, reason);
     await fetch(`${local.url}/outside/1/lose`);
-    expect(await send(local, eu, "PUT /v1/clusters/main")).toContain(reason);
-    expect(await send(local, anywhere, "GET /v1/clusters/main")).toBe("200");
+    expect(await send(local, eu, "GET /v1/logs")).toContain(reason);
+    expect(await send(local, anywhere, "GET /v1/cluster")).toBe("200");
   });
 
   test("refuses even if all of its first nodes are lost, because later members may serve", async () => {
     for (const id of [1, 2, 3]) await fetch(`${local.url}/outside/${id}/lose`);
-    await expect.poll(() => send(local, eu, "PUT /v1/clusters/main")).toContain(reason);
-    await expect.poll(() => send(local, anywhere, "GET /v1/clusters/main")).toBe("200");
+    await expect.poll(() => send(local, eu, "GET /v1/logs")).toContain(reason);
+    await expect.poll(() => send(local, anywhere, "GET /v1/cluster")).toBe("200");
   });
 });
 

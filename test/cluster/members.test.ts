@@ -11,13 +11,12 @@ interface Status {
 const cluster = useCluster();
 
 const change = (body: unknown) =>
-  send(cluster.url, "POST", "/v1/clusters/main/members", {
+  send(cluster.url, "POST", "/v1/cluster/members", {
     body: JSON.stringify(body),
     headers: { "Content-Type": "application/json" },
   });
 
-const status = async (): Promise<Status> =>
-  (await send(cluster.url, "GET", "/v1/clusters/main")).body as Status;
+const status = async (): Promise<Status> => (await send(cluster.url, "GET", "/v1/cluster")).body as Status;
 
 /** The voters, once no change is under way and they are so many. */
 async function votersOnceStable(size: number): Promise<readonly number[]> {

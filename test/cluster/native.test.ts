@@ -40,7 +40,7 @@ const texts = async (log: string, query = ""): Promise<readonly string[]> =>
   (await read(log, query)).body.records.map(({ data }: { data: string }) => data);
 
 async function readersWaiting(): Promise<number> {
-  const { members } = (await send("GET", "../clusters/main")).body;
+  const { members } = (await send("GET", "../cluster")).body;
   return Math.max(...members.map((member: { waiting_readers: number }) => member.waiting_readers));
 }
 

@@ -96,4 +96,4 @@ export function readFrom(url: string, log: string, query: string, place?: Place)
 }
 
 export const statusOf = (url: string, query = ""): Promise<Status> =>
-  untilServed(new URL(`/v1/clusters/main${query}`, url), {});
+  untilServed(new URL(`/v1/cluster${query}`, url), {});

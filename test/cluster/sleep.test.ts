@@ -20,7 +20,7 @@ interface ClusterStatus {
 }
 
 async function status(): Promise<ClusterStatus> {
-  const { body } = await send(cluster.url, "GET", "/v1/clusters/main");
+  const { body } = await send(cluster.url, "GET", "/v1/cluster");
   return body as ClusterStatus;
 }
 

@@ -29,7 +29,7 @@ beforeAll(async () => {
 /** The status of an answer, and the name of its problem. `path` is below the groups of `main`. */
 async function send(method: string, path: string, token = vars.ADMIN_TOKEN): Promise<string> {
   const headers = { Authorization: `Bearer ${token}` };
-  const response = await fetch(`${local.url}/v1/clusters/main/groups/${path}`, { method, headers });
+  const response = await fetch(`${local.url}/v1/cluster/groups/${path}`, { method, headers });
   const { type = "" } = JSON.parse((await response.text()) || "{}");
   return `${response.status} ${type.split("/").at(-1)}`.trim();
 }
@@ -47,7 +47,6 @@ test("only an administrator of all logs may split or cancel, and only a group th
   const tokens = [
     { actions: ["read", "append"], prefix: "" },
     { actions: ["admin"], prefix: "acme/" },
-    { actions: ["admin"], prefix: "", cluster: "other" },
   ];
   for (const claims of tokens) {
     const token = await sign(claims, vars.JWT_SECRET, "HS256");

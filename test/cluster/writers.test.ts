@@ -17,7 +17,7 @@ const appendFrom = (at: number): Promise<unknown> =>
 
 async function handTo(node: number): Promise<void> {
   const init = { body: JSON.stringify({ node }), headers: { "Content-Type": "application/json" } };
-  expect(await send(cluster.url, "POST", "/v1/clusters/main/leader", init)).toMatchObject({ status: 200 });
+  expect(await send(cluster.url, "POST", "/v1/cluster/leader", init)).toMatchObject({ status: 200 });
 }
 
 /** Writes until `isOver` says so; it is asked now and then. */

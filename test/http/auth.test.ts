@@ -19,8 +19,6 @@ const forbidden = problem(403, "forbidden");
 async function withLogs(vars: Vars = { ADMIN_TOKEN, JWT_SECRET }): Promise<Harness> {
   const api = new Harness(vars);
   for (const log of ["a%2Fx", "b"]) await api.send("PUT", `/v1/logs/${log}`, { headers: admin });
-  await api.send("PUT", "/v1/clusters/other", { headers: admin });
-  await api.send("PUT", "/v1/clusters/other/logs/a%2Fx", { headers: admin });
   return api;
 }
 
@@ -29,13 +27,11 @@ const bearer = async (more?: Record<string, unknown>) => as(await sign(claims(mo
 
 describe("without a secret", () => {
   const routes: readonly [string, string][] = [
-    ["GET", "/v1/clusters"],
-    ["PUT", "/v1/clusters/x"],
-    ["GET", "/v1/clusters/main"],
-    ["POST", "/v1/clusters/main/members"],
-    ["DELETE", "/v1/clusters/main/members/1"],
-    ["POST", "/v1/clusters/main/groups/0/splits"],
-    ["DELETE", "/v1/clusters/main/groups/0/splits/8"],
+    ["GET", "/v1/cluster"],
+    ["POST", "/v1/cluster/members"],
+    ["DELETE", "/v1/cluster/members/1"],
+    ["POST", "/v1/cluster/groups/0/splits"],
+    ["DELETE", "/v1/cluster/groups/0/splits/8"],
     ["GET", "/v1/logs"],
     ["PUT", "/v1/logs/a"],
     ["GET", "/v1/logs/a"],
@@ -84,9 +80,8 @@ describe("without a secret", () => {
 describe("the admin token", () => {
   test("may do everything", async () => {
     const api = await withLogs({ ADMIN_TOKEN });
-    expect((await api.send("GET", "/v1/clusters", { headers: admin })).json.clusters).toHaveLength(2);
     const headers = { Authorization: `bearer  ${ADMIN_TOKEN}` };
-    expect((await api.send("GET", "/v1/clusters/main", { headers })).status).toBe(200);
+    expect((await api.send("GET", "/v1/cluster", { headers })).status).toBe(200);
   });
 
   test.each([
@@ -161,9 +156,8 @@ describe("a signed token", () => {
     expect(await status("GET", "/v1/logs?prefix=a%2Fx")).toBe(200);
     expect(await status("GET", "/v1/logs?prefix=a%2F&prefix=")).toBe(400);
     expect(await status("GET", "/v1/logs?prefix=&prefix=a%2F")).toBe(400);
-    expect(await status("GET", "/v1/clusters")).toBe(403);
-    expect(await status("PUT", "/v1/clusters/main")).toBe(403);
-    expect(await status("DELETE", "/v1/clusters/main/members/1")).toBe(403);
+    expect(await status("GET", "/v1/cluster")).toBe(403);
+    expect(await status("DELETE", "/v1/cluster/members/1")).toBe(403);
   });
 
   test("and is told what it may do instead", async () => {
@@ -173,33 +167,12 @@ describe("a signed token", () => {
     const onlyA = 'The token is only for logs whose names begin with "a/".';
     expect(await detail({ prefix: "a/" }, "GET", "/v1/logs/b")).toBe(onlyA);
     expect(await detail({ prefix: "a/" }, "GET", "/v1/logs?prefix=b")).toBe(onlyA);
-    expect(await detail({ prefix: "a/" }, "POST", "/v1/clusters/main/restore")).toBe(
+    expect(await detail({ prefix: "a/" }, "POST", "/v1/cluster/restore")).toBe(
       `${onlyA} This needs one for all logs.`,
     );
     expect(await detail({ actions: ["read"] }, "PUT", "/v1/logs/b")).toBe(
       'The token does not allow "admin", only "read".',
     );
-    expect(await detail({ cluster: "other" }, "GET", "/v1/logs/b")).toBe(
-      'The token is only for the cluster "other".',
-    );
-  });
-
-  test("only in its cluster, which is main unless it says another", async () => {
-    const api = await withLogs();
-    const both = async (headers: Record<string, string>) => [
-      (await api.send("GET", "/v1/logs/a%2Fx", { headers })).status,
-      (await api.send("GET", "/v1/clusters/other/logs/a%2Fx", { headers })).status,
-    ];
-    expect(await both(await bearer())).toEqual([200, 403]);
-    expect(await both(await bearer({ cluster: "main" }))).toEqual([200, 403]);
-    expect(await both(await bearer({ cluster: "other" }))).toEqual([403, 200]);
-  });
-
-  test("is asked for even where there is no such cluster", async () => {
-    const api = await withLogs();
-    const path = "/v1/clusters/stranger/logs";
-    expect(await api.send("GET", path, { headers: await bearer() })).toMatchObject(forbidden);
-    expect(await api.send("GET", path, { headers: admin })).toMatchObject(problem(404, "cluster-not-found"));
   });
 
   test.each<[string, Record<string, unknown>, boolean]>([
@@ -214,7 +187,6 @@ describe("a signed token", () => {
     ["with actions in one string", { actions: "read" }, false],
     ["without a prefix", { prefix: undefined }, false],
     ["with a prefix that is none", { prefix: null }, false],
-    ["with a cluster that is none", { cluster: 1 }, false],
     ["with other claims", { sub: "someone" }, true],
   ])("%s", async (_, more, isTaken) => {
     const api = await withLogs();

@@ -93,7 +93,7 @@ test("an event stream follows a log", async () => {
 });
 
 test("the nodes are in the regions that the code names, whatever the variable says", async () => {
-  const status = (await (await fetch(`${cluster.url}/v1/clusters/main`)).json()) as {
+  const status = (await (await fetch(`${cluster.url}/v1/cluster`)).json()) as {
     members: readonly { readonly region: string }[];
   };
   expect(status.members.map(({ region }) => region)).toEqual(["weur", "enam", "apac"]);
@@ -101,7 +101,7 @@ test("the nodes are in the regions that the code names, whatever the variable sa
 
 test("a node has the timing that its subclass gives it", async () => {
   const isAsleep = async () => {
-    const { members } = (await (await fetch(`${cluster.url}/v1/clusters/main`)).json()) as {
+    const { members } = (await (await fetch(`${cluster.url}/v1/cluster`)).json()) as {
       members: readonly { readonly asleep: boolean }[];
     };
     return members.every(({ asleep }) => asleep);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { CATALOGUE } from "../../src/log/limits.ts";
+import { TENANTS_LOG } from "../../src/log/limits.ts";
 import {
   allSlots,
   firstSlotOf,
@@ -111,8 +111,8 @@ describe("the group of a log", () => {
   });
 
   it("is any group for a system log", () => {
-    expect([lower, upper].map((slots) => holds(slots, lifeOf(CATALOGUE)))).toEqual([true, true]);
-    expect(slotToStore(CATALOGUE, { slots: upper, slot: 0x9000 })).toEqual({});
+    expect([lower, upper].map((slots) => holds(slots, lifeOf(TENANTS_LOG)))).toEqual([true, true]);
+    expect(slotToStore(TENANTS_LOG, { slots: upper, slot: 0x9000 })).toEqual({});
   });
 
   it("is stored only if the name belongs to another group", () => {

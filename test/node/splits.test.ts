@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { CATALOGUE } from "../../src/log/limits.ts";
+import { BACKUPS_LOG } from "../../src/log/limits.ts";
 import { slotOf } from "../../src/log/slot.ts";
 import { NEVER, splitsIn } from "../../src/log/splits.ts";
 import { createCommand } from "../../src/log/state.ts";
@@ -200,22 +200,22 @@ describe("a split", () => {
     expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
   });
 
-  test("leaves the archived catalogue to the first group, although its name has a slot of another one", () => {
+  test("leaves an archived system log to the first group, although its name has a slot of another one", () => {
     const archive = { ...options.archive, rule: { afterBytes: 0, afterAgeMs: null }, patrolMs: 500 };
     const bucket = new MemoryBucket();
     const fleet = new Fleet({ ...options, sleepAfterMs: 0, archive }, bucket);
-    for (const _ of ["8", "4", "2"]) {
+    for (const _ of ["8", "4", "2", "1"]) {
       fleet.ask("main/1", { kind: "split" });
       fleet.until(() => stepOf(fleet) === undefined);
     }
-    expect(slotOf(CATALOGUE) >> 13).toBe(1);
-    fleet.ask("main/1", doing(createCommand(CATALOGUE)));
-    for (let at = 0; at < 4; at += 1) fleet.ask("main/1", doing(appendTo(CATALOGUE, { bytes: 60 })));
+    expect(slotOf(BACKUPS_LOG) >> 12).toBe(1);
+    fleet.ask("main/1", doing(createCommand(BACKUPS_LOG)));
+    for (let at = 0; at < 4; at += 1) fleet.ask("main/1", doing(appendTo(BACKUPS_LOG, { bytes: 60 })));
     fleet.until(() => bucket.objects.size > 0);
     const [volume = ""] = bucket.objects.keys();
-    const orphan = volume.replace(/^\w+\/\d+/, `3fff/${"1".padStart(16, "0")}`);
+    const orphan = volume.replace(/^\w+\/\d+/, `1fff/${"1".padStart(16, "0")}`);
     bucket.objects.set(orphan, new Uint8Array(1));
-    for (let at = 0; at < 9; at += 1) fleet.ask("main~2/1", doing(createCommand(`log-${at}`), 0x2000));
+    for (let at = 0; at < 9; at += 1) fleet.ask("main~1/1", doing(createCommand(`log-${at}`), 0x1000));
     fleet.until(() => !bucket.objects.has(orphan));
     fleet.pass(4 * archive.patrolMs);
     expect(bucket.objects.has(volume)).toBe(true);

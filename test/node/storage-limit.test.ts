@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { BACKUPS_LOG, CATALOGUE, TENANTS_LOG } from "../../src/log/limits.ts";
+import { BACKUPS_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
 import { createCommand } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import type { Answer } from "../../src/transport/protocol.ts";
@@ -68,7 +68,6 @@ describe("while the storage of a follower is full, the leader", () => {
   });
 
   it.each<[string, Command]>([
-    ["a new cluster", appendTo(CATALOGUE)],
     ["the note of a backup", createCommand(BACKUPS_LOG)],
     [
       "the limits of a tenant",

@@ -53,9 +53,7 @@ describe.each([
     ["GET", "/v1/logs/a/records", refused],
     ["PUT", "/v1/stream/a", refused],
     ["GET", "/v1/stream/a", refused],
-    ["GET", "/v1/clusters/other", refused],
-    ["GET", "/v1/clusters/main", { status: 200, json: { account_limit } }],
-    ["PUT", "/v1/clusters/main", problem(503, "cluster-incomplete", { account_limit })],
+    ["GET", "/v1/cluster", { status: 200, json: { account_limit } }],
     [
       "DELETE",
       "/v1/stream/__ds/subscriptions/s",
@@ -106,7 +104,7 @@ test("any other cause is in the status, and in the log once a minute for each no
   // By now a request has also asked the witness.
   const witness = "node main/0 did not answer: Subrequest depth limit exceeded.";
   expect(vi.mocked(console.warn).mock.calls.flat().sort()).toEqual([witness, ...lines, ...lines].sort());
-  const { json } = await api.send("GET", "/v1/clusters/main");
+  const { json } = await api.send("GET", "/v1/cluster");
   expect(json.members).toMatchObject(lines.map((error) => ({ error })));
   expect(json).not.toHaveProperty("account_limit");
 });

@@ -11,7 +11,7 @@ beforeEach(async () => {
 });
 
 const change = (body: unknown) =>
-  api.send("POST", "/v1/clusters/main/members", { body: JSON.stringify(body), headers });
+  api.send("POST", "/v1/cluster/members", { body: JSON.stringify(body), headers });
 const replaceAll = (...ids: number[]) => change({ add: inRegions("oc", "me", "afr"), remove: ids });
 const asked = () => api.nodes.asked.map(({ node }) => node);
 const ids = ({ json }: { json: { members: { id: number }[] } }) => json.members.map(({ id }) => id);
@@ -66,14 +66,14 @@ describe("once all members were replaced", () => {
   });
 
   test("an isolate that knows only the first ones knows how the present ones are", async () => {
-    const status = await api.sibling().send("GET", "/v1/clusters/main");
+    const status = await api.sibling().send("GET", "/v1/cluster");
     expect(ids(status)).toEqual([7, 8, 9]);
     expect(status.json).toMatchObject({ leader: 7, configuration: { index: 40, voters: [7, 8, 9] } });
   });
 
   test("leadership moves between the present ones", async () => {
     const move = (node: number) =>
-      api.sibling().send("POST", "/v1/clusters/main/leader", { body: JSON.stringify({ node }), headers });
+      api.sibling().send("POST", "/v1/cluster/leader", { body: JSON.stringify({ node }), headers });
     expect(await move(9)).toMatchObject({ status: 200, json: { leader: 9 } });
     expect(await move(1)).toMatchObject(problem(404, "node-not-found"));
   });
@@ -87,10 +87,10 @@ describe("once all members were replaced", () => {
 
   test("the bootstrap has nothing to do, and those that were removed may forget all", async () => {
     api = api.sibling();
-    expect(await api.send("PUT", "/v1/clusters/main")).toMatchObject({ status: 200 });
+    await api.bootstrap();
     for (const id of [1, 2]) api.nodes.loseStorage(`main/${id}`);
     api.nodes.down.add("main/2");
-    expect(await api.send("PUT", "/v1/clusters/main")).toMatchObject({ status: 200 });
+    await api.bootstrap();
     api.nodes.down.clear();
     expect(await api.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });
     for (const id of [1, 2]) expect(await phaseOf(id)).toBe("absent");
@@ -98,9 +98,10 @@ describe("once all members were replaced", () => {
 
   test("a present one that lost its storage is not set up again", async () => {
     api.nodes.loseStorage("main/8");
-    expect(await api.send("PUT", "/v1/clusters/main")).toMatchObject(
-      problem(503, "node-lost", { nodes: [8] }),
-    );
+    await expect(api.bootstrap()).rejects.toMatchObject({
+      kind: "node-lost",
+      options: { members: { nodes: [8] } },
+    });
     expect(await phaseOf(8)).toBe("absent");
   });
 
@@ -124,7 +125,7 @@ describe("a member that was not told of the last change", () => {
     stranger.nodes.asked.length = 0;
     expect(await stranger.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });
     expect(asked()).toEqual([1, 4, 7, 10]);
-    expect(ids(await api.sibling().send("GET", "/v1/clusters/main"))).toEqual([10, 11, 12]);
+    expect(ids(await api.sibling().send("GET", "/v1/cluster"))).toEqual([10, 11, 12]);
   });
 });
 

@@ -24,7 +24,7 @@ async function send(seq: number): Promise<string> {
 }
 
 async function lead(node: number): Promise<void> {
-  await sendJson("/v1/clusters/main/leader", { node });
+  await sendJson("/v1/cluster/leader", { node });
   nodes.fleet.pass(300);
   expect(nodes.fleet.node(`main/${node}`).status()?.role).toBe("leader");
 }
@@ -67,7 +67,7 @@ describe("a forgotten producer that begins again, while only some members have r
     aheadMs = PRODUCER_MEMORY_MS;
     await sendJson(`${path}/fence`, { token: "writer" });
     await compact();
-    await sendJson("/v1/clusters/main/members", { add: [{ region: "eeur" }], remove: [3] });
+    await sendJson("/v1/cluster/members", { add: [{ region: "eeur" }], remove: [3] });
     nodes.fleet.pass(15_000);
     await lead(4);
     const query = "SELECT count(*) AS batches FROM entries WHERE producer = 'sensor'";

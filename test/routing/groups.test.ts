@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { Env } from "../../src/http/env.ts";
 import { groupNameAt, SLOTS, slotOf } from "../../src/log/slot.ts";
 import { createCommand } from "../../src/log/state.ts";
-import { mainCluster } from "../../src/routing/cluster.ts";
+import { ownCluster } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import { Harness, problem, type Vars } from "../api/harness.ts";
 
@@ -88,9 +88,7 @@ test.each([
     const after = () => Object.assign(new Harness({ LOCAL: "on", GROUPS: later }), { nodes: before.nodes });
     for (const name of names) expect((await put(after(), name)).status).toBe(200);
     expect((await after().send("GET", "/v1/logs")).json.logs).toHaveLength(8);
-    const groups = first === "1" ? undefined : Number(first);
-    expect((await after().send("PUT", "/v1/clusters/main")).json.groups).toBe(groups);
-    expect((await after().send("GET", "/v1/clusters")).json.clusters[0].groups).toBe(groups);
+    await after().bootstrap();
     expect(before.nodes.touched.size).toBe(3 * Number(first));
   },
 );
@@ -99,17 +97,6 @@ test("a wrong GROUPS is refused, and makes nothing", async () => {
   const api = new Harness({ LOCAL: "on", GROUPS: "3" });
   expect(await put(api, "a")).toMatchObject({ json: { type: "/problems/misconfigured" } });
   expect(api.nodes.touched.size).toBe(0);
-});
-
-test("another cluster has the groups that it was made with, and no others later", async () => {
-  const api = new Harness();
-  const make = (body: object) => api.sibling().sendJson("PUT", "/v1/clusters/eu", body);
-  expect(await make({ groups: 3 })).toMatchObject(problem(400, "invalid-body"));
-  expect(await make({ groups: 4 })).toMatchObject({ status: 201, json: { groups: 4 } });
-  expect(await make({})).toMatchObject({ status: 200, json: { groups: 4 } });
-  expect(await make({ groups: 8 })).toMatchObject(problem(409, "cluster-exists", { groups: 4 }));
-  const asked = await askedDuring(api, () => api.send("GET", "/v1/clusters/eu/logs"));
-  expect(asked.filter((group) => group !== "main")).toEqual(["eu", "eu~4", "eu~8", "eu~c"]);
 });
 
 test("the pages of a list have each log once, in order, however the logs are spread", async () => {
@@ -228,7 +215,7 @@ describe("a fork whose name belongs to another group", () => {
       sleep: async () => {},
     });
     const call = { env: eight as Env, nodes, deadline: 10_000, beganAt: null, place: null };
-    const main = mainCluster(call.env);
+    const main = ownCluster(call.env);
     const ask = nodes.ask.bind(nodes);
     nodes.ask = (address, request, options) => {
       if (request.kind === "query" && request.slot !== undefined)

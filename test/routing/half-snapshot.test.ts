@@ -6,7 +6,7 @@ import { MemoryBucket } from "../node/memory-bucket.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
 const [log = ""] = namesIn(3);
-const members = "/v1/clusters/main/members";
+const members = "/v1/cluster/members";
 const added = { region: "eeur" };
 
 let nodes: FleetNodes;
@@ -49,7 +49,7 @@ async function leadWithHalf(): Promise<void> {
   fleet.until(() => statusOf(2)?.role === "leader" && statusOf(3)?.commitIndex === statusOf(2)?.lastIndex);
   down.clear();
   fleet.pass(300);
-  await api.sendJson("POST", "/v1/clusters/main/leader", { node: 3 });
+  await api.sendJson("POST", "/v1/cluster/leader", { node: 3 });
   const mark = fleet.host("main/3").storage.load()?.snapshot;
   expect(statusOf(3)?.role).toBe("leader");
   expect(mark?.index).toBeLessThan(Number(mark?.readableIndex));
@@ -71,7 +71,7 @@ describe("a leader whose snapshot lacks a log's state, because a later entry has
   test("gives them to a new member, from which a new group copies them", async () => {
     await api.sendJson("POST", members, { add: [added], remove: [1] });
     nodes.fleet.pass(60_000);
-    await api.send("POST", "/v1/clusters/main/groups/0/splits");
+    await api.send("POST", "/v1/cluster/groups/0/splits");
     nodes.fleet.pass(5_000);
     const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
     const held = [1, 2, 3].map(

@@ -52,7 +52,7 @@ describe.each([
   }
 
   async function shownMembers(): Promise<readonly number[]> {
-    const { json } = await nodes.isolate().send("GET", `/v1/clusters/main${query}`);
+    const { json } = await nodes.isolate().send("GET", `/v1/cluster${query}`);
     return json.members.map(({ id }: { id: number }) => id);
   }
 
@@ -136,8 +136,7 @@ describe.each([
     await replace(1, 2, 3);
     await replace(4, 5, 6);
     for (const id of [4, 5, 6]) nodes.fleet.wipe(`${group}/${id}`);
-    const isLost = async () =>
-      (await nodes.isolate().send("GET", `/v1/clusters/main${query}`)).json.storage_lost;
+    const isLost = async () => (await nodes.isolate().send("GET", `/v1/cluster${query}`)).json.storage_lost;
     silence(7, 8, 9);
     expect(await isLost()).toBeUndefined();
     silence();

@@ -13,7 +13,7 @@ let api: Harness;
 
 async function replace(group: string, id: number): Promise<void> {
   const change = { add: [{ region: "eeur" }], remove: [id] };
-  expect((await api.sendJson("POST", `/v1/clusters/main/members?group=${group}`, change)).status).toBe(202);
+  expect((await api.sendJson("POST", `/v1/cluster/members?group=${group}`, change)).status).toBe(202);
   nodes.fleet.pass(3_000);
 }
 
@@ -51,7 +51,7 @@ describe.each([
 
   async function expectFound(voters: readonly number[]): Promise<void> {
     expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
-    const { json } = await nodes.isolate().send("GET", `/v1/clusters/main?group=${id}`);
+    const { json } = await nodes.isolate().send("GET", `/v1/cluster?group=${id}`);
     expect(json.configuration.voters).toEqual(voters);
   }
 
@@ -177,7 +177,7 @@ describe("a removed first node with an uncommitted change at the highest index",
     fleet.pass(10);
     send({ kind: "members", change: { add: [{ id: 4, region: "eeur" }], remove: [3], expectedIndex: null } });
     fleet.pass(3_000);
-    await api.sendJson("POST", "/v1/clusters/main/members", {
+    await api.sendJson("POST", "/v1/cluster/members", {
       add: Array(3).fill({ region: "eeur" }),
       remove: [1, 2, 3],
     });
@@ -191,7 +191,7 @@ describe("a removed first node with an uncommitted change at the highest index",
   test("hides no members from a new Worker", async () => {
     const fresh = nodes.isolate();
     nodes.down.add("main/2").add("main/3");
-    await fresh.send("GET", "/v1/clusters/main");
+    await fresh.send("GET", "/v1/cluster");
     nodes.down.clear();
     for (const isolate of [fresh, nodes.isolate()])
       expect((await isolate.read(low)).json.records).toMatchObject([{ data: "kept" }]);
@@ -201,7 +201,7 @@ describe("a removed first node with an uncommitted change at the highest index",
     nodes.fleet.passes = () => false;
     nodes.down.add("main/4").add("main/5");
     for (const id of [1, 2, 3, 6]) nodes.fleet.restart(`main/${id}`);
-    const { json } = await nodes.isolate().send("GET", "/v1/clusters/main");
+    const { json } = await nodes.isolate().send("GET", "/v1/cluster");
     expect(json).toMatchObject({ leader: null, configuration: { voters: [4, 5, 6] } });
   });
 });
@@ -211,7 +211,7 @@ test("a look at a group that is only planned calls none of its nodes, which may 
   nodes.fleet.ask("main/1", { kind: "read-index" });
   nodes.fleet.ask("main/1", { kind: "split" });
   const status = vi.spyOn(nodes, "status");
-  expect(await api.send("GET", "/v1/clusters/main?group=8")).toMatchObject(problem(404, "group-not-found"));
+  expect(await api.send("GET", "/v1/cluster?group=8")).toMatchObject(problem(404, "group-not-found"));
   const asked = status.mock.calls.flatMap(([{ cluster, id }]) => (cluster === "main~8" ? id : []));
   expect(asked).toEqual([]);
 });

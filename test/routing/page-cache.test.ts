@@ -207,14 +207,24 @@ describe("a settled page", () => {
     expect(await readsDuring(() => cached(settled))).toEqual([]);
   });
 
-  test("reaches no token for other logs, and no other cluster", async () => {
+  test("reaches no token for other logs", async () => {
     expect((await cached(settled, "a", await signed({ prefix: "b" }))).status).toBe(403);
     expect((await cached(settled, "a", await signed({ actions: ["append"] }))).status).toBe(403);
     expect((await cached(settled, "a", bearer("wrong"))).status).toBe(401);
     expect((await get(`logs/a/records?${settled}`)).status).toBe(401);
-    await api.sendJson("PUT", "/v1/clusters/eu", { regions: ["weur"] }, admin);
-    const elsewhere = await get(`clusters/eu/logs/a/records?consistency=cached&${settled}`, admin);
-    expect(elsewhere).toMatchObject(problem(404, "log-not-found"));
+  });
+
+  test("is not served under another name of the cluster", async () => {
+    const renamed = { ...vars, CLUSTER: "second" };
+    api = api.deployed(renamed);
+    const world = {
+      nodes: () => api.nodes as Nodes,
+      now: () => api.now,
+      random: () => 0.5,
+      sleep: async () => {},
+    };
+    api.execution = withCache(world, renamed, cache);
+    expect(await cached(settled)).toMatchObject(problem(404, "log-not-found"));
   });
 
   test("is paid by the tenant that asks for it", async () => {
@@ -462,7 +472,7 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
     api.nodes.asked.length = 0;
     const shown = ({ status, text, headers }: Answered) => [status, text, [...headers]];
     const usual = await new Harness({ ...vars, PUBLIC_LOGS: "off" }).send("GET", "/v1/logs/a/records");
-    for (const log of ["logs/secret", "logs/gone", "logs/none", "clusters/none/logs/a"])
+    for (const log of ["logs/secret", "logs/gone", "logs/none"])
       for (const query of ["", "from=0", "from=9", "from=snapshot", "from=2&wait=9000"])
         expect(shown(await get(`${log}/records?${query}`))).toEqual(shown(usual));
     for (const live of ["", "&live=sse", "&live=long-poll"])
@@ -508,7 +518,7 @@ test("only a token that may read a log can make it public, and only if the opera
   const state = { ...settings, ...open, isPublic: true };
   const step = { kind: "finish", tail: 0, state, timestamp: 0, producer: null, deleted: false };
   const body = new Uint8Array(pack([{ kind: "restore", name: "a", from: "file", step }]));
-  expect((await api.send("POST", "/v1/clusters/main/restore", { headers, body })).status).toBe(403);
+  expect((await api.send("POST", "/v1/cluster/restore", { headers, body })).status).toBe(403);
   begin(new Harness({ ...vars, PUBLIC_LOGS: "off" }));
   expect((await put("a", { public: true })).json.detail).toContain("PUBLIC_LOGS");
   expect((await get("logs/a/records")).status).toBe(401);

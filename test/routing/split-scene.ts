@@ -38,7 +38,7 @@ export const fork = (name: string, source: string) =>
 export const dataOf = async (name: string) =>
   (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
 
-export const members = "/v1/clusters/main/members";
+export const members = "/v1/cluster/members";
 
 /** Adds and removes members of the first group. */
 export async function change(add: number, remove: readonly number[] = []): Promise<void> {

@@ -61,7 +61,7 @@ test("after a split, the leader of each group follows its own writers", async ()
     [high, { latitude: "50.1", longitude: "4.4" }],
   ] as const;
   const leaders = async () =>
-    (await api.send("GET", "/v1/clusters/main")).json.groups.map(({ leader }: { leader: number }) => leader);
+    (await api.send("GET", "/v1/cluster")).json.groups.map(({ leader }: { leader: number }) => leader);
   expect(await leaders()).toEqual([1, 1]);
   for (let ms = 0; ms < 8_000; ms += 100) {
     for (const [log, cf] of writers) await api.send("POST", `/v1/logs/${log}/records`, { body: "x", cf });
@@ -74,14 +74,14 @@ test("the status says that a new group is lost if all its nodes lose their stora
   nodes.beginSplit();
   for (const node of newNodes) nodes.fleet.wipe(node);
   nodes.fleet.pass(3_000);
-  const { json } = await api.send("GET", "/v1/clusters/main?group=8");
+  const { json } = await api.send("GET", "/v1/cluster?group=8");
   expect(json).toMatchObject({ storage_lost: true, members: Array(3).fill({ state: "absent" }) });
   expect((await api.read(high)).json.detail).toContain("lost their storage");
   expect(await dataOf(low)).toEqual([low]);
 });
 
 describe("a tenant", () => {
-  const path = "/v1/clusters/main/tenants/log-";
+  const path = "/v1/cluster/tenants/log-";
   const limit = (logs: number) => api.sendJson("PUT", `${path}/limits`, { logs });
   const expectLimit = (node: string, logs: number): void =>
     expect(nodes.query(node, { kind: "quotas", tenant: "log-" })).toMatchObject({

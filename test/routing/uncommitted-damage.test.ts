@@ -40,7 +40,7 @@ test("a damaged row that is not committed takes no copy of another term, because
   down.clear();
   fleet.passes = (from, to) => !["main/1", "main/2"].every((name) => name === from || name === to);
   fleet.pass(25_000);
-  await nodes.isolate().sendJson("POST", "/v1/clusters/main/leader", { node: 3 });
+  await nodes.isolate().sendJson("POST", "/v1/cluster/leader", { node: 3 });
   fleet.pass(800);
   fleet.passes = () => true;
   fleet.pass(3_000);
@@ -73,7 +73,7 @@ test("a leader that can't send its damaged row commits nothing, until a deployme
 
   deploy(["enam"]);
   expect((await nodes.isolate().appendRecords("a", { data: "after" })).status).toBe(200);
-  await nodes.isolate().sendJson("POST", "/v1/clusters/main/leader", { node: 1 });
+  await nodes.isolate().sendJson("POST", "/v1/cluster/leader", { node: 1 });
   const { records } = (await nodes.isolate().read("a")).json;
   expect(records).toMatchObject([{ data: "before" }, { data: "after" }]);
   fleet.pass(30_000);

@@ -394,12 +394,6 @@ describe("a token", () => {
     expect(problems()).toEqual(["/problems/forbidden"]);
   });
 
-  test("for another cluster allows nothing here", async () => {
-    open({ grant: { ...everything, cluster: "other" } });
-    await say(append(0));
-    expect(problems()).toEqual(["/problems/forbidden"]);
-  });
-
   test("that expires ends the session, with what its client says next or is to get next", async () => {
     const expired = { code: closeCodes.policy, reason: "the token has expired" };
     open();

@@ -134,24 +134,20 @@ describe("a fork", () => {
     expect(await api.head("b")).toMatchObject({ status: 404 });
   });
 
-  test.each([
-    "a",
-    "/v1/stream/",
-    "/v1/logs/a",
-    "/v1/clusters/c/stream/a",
-    "/v1/stream/_a",
-    "http://x/v1/stream/a",
-  ])("can't have this source: %s", async (path) => {
-    const api = new Streams();
-    await api.put("a", plain, "x");
-    const headers = { "Stream-Forked-From": path };
-    expect(await api.put("b", headers)).toMatchObject(problem(400, "invalid-request"));
-  });
+  test.each(["a", "/v1/stream/", "/v1/logs/a", "/v1/c/stream/a", "/v1/stream/_a", "http://x/v1/stream/a"])(
+    "can't have this source: %s",
+    async (path) => {
+      const api = new Streams();
+      await api.put("a", plain, "x");
+      const headers = { "Stream-Forked-From": path };
+      expect(await api.put("b", headers)).toMatchObject(problem(400, "invalid-request"));
+    },
+  );
 
   test("finds its source by its name in the cluster, in each way to write it", async () => {
     const api = new Streams();
     await api.put("a/b", plain, "x");
-    for (const [at, path] of ["/v1/stream/a%2Fb", "/v1/clusters/main/stream/a/b"].entries())
+    for (const [at, path] of ["/v1/stream/a%2Fb", "/v1/stream/a/b"].entries())
       expect(await api.put(`c${at}`, { "Stream-Forked-From": path })).toMatchObject({ status: 201 });
   });
 

@@ -13,7 +13,7 @@ beforeAll(async () => {
   document = (await api.send("GET", "/openapi.json")).json;
 });
 
-const bases = ["/v1/stream", "/v1/clusters/{cluster}/stream"];
+const bases = ["/v1/stream", "/v1/stream"];
 const producer = ["producer-epoch", "producer-id", "producer-seq"];
 const fork = ["stream-fork-offset", "stream-fork-sub-offset", "stream-forked-from"];
 

@@ -26,20 +26,6 @@ describe("the path of a stream", () => {
   test.each(["__ds", "__ds/a", "__ds%2Fa"])("can't be reserved for control: %s", async (path) => {
     expect(await new Streams().put(path)).toMatchObject({ status: 404 });
   });
-
-  test("in another cluster is below the cluster's path", async () => {
-    const api = new Streams();
-    await api.send("PUT", "/v1/clusters/c", {
-      body: '{"regions":["weur"]}',
-      headers: { "Content-Type": "application/json" },
-    });
-    const path = "/v1/clusters/c/stream/a/b";
-    expect(await api.send("PUT", path, { headers: plain, body: "x" })).toMatchObject({ status: 201 });
-    expect(await api.send("GET", path)).toMatchObject({ status: 200, text: "x" });
-    expect(await api.get("a/b")).toMatchObject(problem(404, "log-not-found"));
-    expect(await api.send("GET", "/v1/clusters/d/stream/a")).toMatchObject(problem(404, "cluster-not-found"));
-    expect(await api.send("GET", "/v1/clusters/_/stream/a")).toMatchObject(problem(400, "invalid-request"));
-  });
 });
 
 test("only a read looks at the query", async () => {

@@ -48,7 +48,7 @@ describe("after many commits of positions", size.options, () => {
       untilServed(new URL(`/v1/logs/log-0/consumers/c${at}`, cluster.url), { method: "PUT", ...init });
     for (let at = 0; at < size.commits; at += 50) await Promise.all(Array.from({ length: 50 }, commit));
     const works = {
-      status: () => get("/v1/clusters/main"),
+      status: () => get("/v1/cluster"),
       metrics: () => get("/metrics"),
       append: () => fetch(`${cluster.url}/v1/logs/log-0/records`, { method: "POST", body: "x" }),
     };

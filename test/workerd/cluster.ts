@@ -7,14 +7,7 @@ import { appendCommand, createCommand } from "../../src/log/state.ts";
 import type { ProducerTuple } from "../../src/log/types.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import {
-  askNode,
-  linkTo,
-  nodeStatus,
-  prepareNode,
-  startNode,
-  tellDeletion,
-} from "../../src/transport/calls.ts";
+import { askNode, eraseNode, linkTo, nodeStatus, prepareNode, startNode } from "../../src/transport/calls.ts";
 import type { Answer, NodeAddress, Page, Request } from "../../src/transport/protocol.ts";
 import type { Status } from "../../src/transport/status.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
@@ -52,8 +45,7 @@ export class TestCluster {
 
   /** Its heartbeats would slow down all later tests. */
   async #end(): Promise<void> {
-    const deletion = { cluster: this.name, version: 1, eraseAt: Date.now() + 86_400_000, isErased: false };
-    await Promise.all(this.members.map((member) => tellDeletion(this.nodes, member, deletion)));
+    await Promise.all(this.members.map((member) => eraseNode(this.nodes, member)));
   }
 
   member(id: number): NodeAddress {

@@ -45,7 +45,6 @@ it("no session is opened without a token that allows something here", async () =
     expect(await open(path, null)).toBe(401);
     expect(await open(path, "nonsense")).toBe(401);
     expect(await open(path, await token(["admin"], ""))).toBe(403);
-    expect(await open(path, await token(["read"], "", { cluster: "another" }))).toBe(403);
   }
   expect(await open("/v1/logs/mine/records", await token(["read"], "other"))).toBe(403);
 });

@@ -148,18 +148,3 @@ it("an object with nothing to do has no alarm, and requests set none", async () 
   await send("POST", "first", { n: 1 });
   expect(await insideOf(({ storage }) => storage.getAlarm())).toBeNull();
 });
-
-it("an object that could not remove its data keeps the alarm, which comes back to it", async () => {
-  const left = env.DELIVERERS.get(env.DELIVERERS.idFromName("left"));
-  await left.fetch("https://deliverer/settle", { method: "POST", body: "1" });
-  await runInDurableObject(left, async (object: DurableObject, { storage }) => {
-    const forget = () =>
-      object.fetch?.(new Request("https://deliverer/forget", { method: "POST", body: "2" }));
-    const deleteAll = vi.spyOn(storage, "deleteAll").mockRejectedValueOnce(new Error("the object dies"));
-    await expect(forget()).rejects.toThrow("dies");
-    expect(await storage.getAlarm()).not.toBeNull();
-    deleteAll.mockRestore();
-    await forget();
-    expect([await storage.getAlarm(), (await storage.list()).size]).toEqual([null, 0]);
-  });
-});

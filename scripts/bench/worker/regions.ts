@@ -1,5 +1,5 @@
 import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
-import { mainRegions } from "../../../src/routing/cluster.ts";
+import { ownRegions } from "../../../src/routing/cluster.ts";
 import { isRegion, places } from "../../../src/routing/regions.ts";
 import { TimberlineNode as Node } from "../../../src/sessions/timberline-node.ts";
 import worker from "../../../src/worker.ts";
@@ -37,7 +37,7 @@ function seenFrom(region: string, nodes: DurableObjectNamespace): DurableObjectN
 /** A node in its region. */
 export class TimberlineNode extends Node {
   constructor(state: DurableObjectState, env: NodeEnv) {
-    const region = mainRegions(env)[Number(state.id.name?.split("/").at(-1)) - 1] ?? "";
+    const region = ownRegions(env)[Number(state.id.name?.split("/").at(-1)) - 1] ?? "";
     super(state, { ...env, NODES: seenFrom(region, env.NODES) });
   }
 

@@ -75,7 +75,7 @@ async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number)
 }
 
 /**
- * `POST /v1/local/nodes/{id}/abort`: crashes a node of `main`, in the group of `?group=`. Only a local cluster has this route, and
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the group of `?group=`. Only a local cluster has this route, and
  * the document leaves it out. With `?erase=true` the node also loses its storage.
  * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
  */

@@ -51,6 +51,7 @@ const problems = [
   "stale-configuration",
   "cluster-size",
   "cluster-incomplete",
+  "node-lost",
   "unavailable",
   "members-silent",
 ] as const;

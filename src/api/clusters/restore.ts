@@ -3,7 +3,6 @@ import { decodeText, isUtf8, parseJson, readBody } from "../../http/body.ts";
 import { isMediaType } from "../../http/media-type.ts";
 import { consumerName, fencingToken, logName, producerId } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { clusterNameIn } from "../../http/scope.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import {
@@ -57,7 +56,7 @@ export const restoreLogs = route({
   async handle({ c, grant, visit }) {
     const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
     for (const { name, step } of commands)
-      if (step.kind === "finish" && step.state.isPublic) assertAllowed(grant, "read", clusterNameIn(c), name);
+      if (step.kind === "finish" && step.state.isPublic) assertAllowed(grant, "read", name);
     const done = await takeSteps(await visit(), commands);
     return done === commands.length ? c.body(null, 204) : c.json({ done });
   },

@@ -33,8 +33,6 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
   const [shown] = surveyed;
   const { statuses, leader } = shown.seen;
   const limit = surveyed.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
-  // Deleted nodes refuse to answer, and this isolate may not know of the deletion.
-  if (statuses.length === 0 && limit === undefined) await api.directory.confirm(call, cluster.name);
   assertBootstrapped(surveyed);
   const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
   const { configuration, members, ...state } = stateOf(shown);
@@ -350,18 +348,18 @@ export const statusOutput = z
   })
   .openapi("ClusterStatus", {
     example: {
-      ...{ name: "eu", leader: 1, term: 1, commit_index: 9, asleep: false, storage_full: false },
+      ...{ name: "main", leader: 1, term: 1, commit_index: 9, asleep: false, storage_full: false },
       ...{ stopped_subscriptions: [], follows_writers: true, last_transfer: null },
       configuration: configurationExample,
       members: [{ id: 1, region: "weur", part: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
     },
   });
 
-/** `GET /v1/clusters/{cluster}`. */
+/** `GET /v1/cluster`. */
 export const clusterStatus = route({
-  summary: "The status of a cluster",
+  summary: "The status of the cluster",
   allows: "read",
-  problems: ["group-not-found"],
+  problems: ["cluster-not-found", "group-not-found"],
   query: queryWith({
     group: groupQuery.group.unwrap().optional().openapi({
       description:

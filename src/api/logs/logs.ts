@@ -15,7 +15,6 @@ import {
   producerOf,
 } from "../../http/parameters.ts";
 import { header } from "../../http/records-out/page-header-docs.ts";
-import { clusterNameIn } from "../../http/scope.ts";
 import { invalidBody } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../log/limits.ts";
@@ -68,7 +67,7 @@ export const createLog = route({
   body: logInput.optional(),
   responses: { 200: json("It existed already.", createdOutput), 201: json("It was created.", createdOutput) },
   async handle({ c, api, params: { log: name }, body = {}, grant, visit }) {
-    if (body.fork !== undefined) assertMayFork(c, grant, body.fork.source);
+    if (body.fork !== undefined) assertMayFork(grant, body.fork.source);
     if (body.public === true) assertMayPublish(c, grant, name);
     if (body.expires_at !== undefined && body.expires_at <= api.world.now())
       throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
@@ -79,7 +78,7 @@ export const createLog = route({
 
 /** Everybody can read a public log, so only a caller who may read it can make it public. */
 function assertMayPublish(c: Context<AppEnv>, grant: Grant, name: string): void {
-  assertAllowed(grant, "read", clusterNameIn(c), name);
+  assertAllowed(grant, "read", name);
   if (!hasPublicLogs(c.env))
     throw invalidBody([{ path: ["public"], message: 'needs the variable PUBLIC_LOGS = "on"' }]);
 }
@@ -219,7 +218,7 @@ async function listedIn(at: Visit, query: Listing, limit: number, options: Fresh
 /** Without a prefix, the list has the logs that the token is for. */
 async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
   const grant = await authenticate(c, credentialInHeader(c));
-  assertAllowed(grant, "read", clusterNameIn(c), c.req.query("prefix") || grant.prefix);
+  assertAllowed(grant, "read", c.req.query("prefix") || grant.prefix);
   return grant;
 }
 

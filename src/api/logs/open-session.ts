@@ -4,7 +4,6 @@ import { credentialOfFollower, isUpgrade } from "../../http/auth/credential.ts";
 import type { AppEnv } from "../../http/env.ts";
 import { accessTokenQuery, logName } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
-import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../log/limits.ts";
 import { route } from "../../routing/api-route.ts";
@@ -42,7 +41,7 @@ export const openSession = route({
   },
 });
 
-/** The group of a log, or else the first group. Its query also creates `main` if it does not exist yet, and finds out the members. */
+/** The group of a log, or else the first group. Its query also creates the cluster if it does not exist yet, and finds out the members. */
 async function holderOf(at: Visit, log: string | null): Promise<Holder> {
   if (log === null) {
     await askGroup(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
@@ -55,11 +54,11 @@ async function holderOf(at: Visit, log: string | null): Promise<Holder> {
   return ask(at, query, newest);
 }
 
-/** A token that may neither read nor append in this cluster can't open a session. */
+/** A token that may neither read nor append can't open a session. */
 async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   const grant = await authenticate(c, credentialOfFollower(c, false));
   const action = grant.actions.find((one) => one !== "admin") ?? "read";
-  assertAllowed(grant, action, clusterNameIn(c), grant.prefix);
+  assertAllowed(grant, action, grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
   throw new Problem("forbidden", "No log's name begins with the token's prefix.");
 }

@@ -9,10 +9,8 @@ import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import { includesOrigin, originsOf } from "../../http/browsers/origins.ts";
 import { type AppEnv, executionOf, isOpen, prefixOf } from "../../http/env.ts";
 import { mediaTypes, parseMediaType } from "../../http/media-type.ts";
-import { clusterName } from "../../http/parameters.ts";
 import { noRoom, paidBody, payers } from "../../http/payer.ts";
 import { Problem, problemResponse } from "../../http/problem.ts";
-import { MAIN } from "../../http/scope.ts";
 import { queryOf, validated } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
 import { version } from "../service/about.ts";
@@ -30,7 +28,7 @@ const capabilities = { tools: {} };
 /** The tools depend on the token, so no cache may share them. */
 const kept = { ttlMs: 60_000, cacheScope: "private" };
 
-const mcpQuery = z.strictObject({ cluster: clusterName.default(MAIN) });
+const mcpQuery = z.strictObject({});
 const short = z.string().max(256);
 const messageInput = z.object({
   jsonrpc: z.literal("2.0"),
@@ -63,7 +61,7 @@ class Refusal extends Error {
 export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<Response> {
   assertServed(c);
   const grant = await authenticate(c, credentialInHeader(c));
-  const { cluster } = validated(mcpQuery, "query", queryOf(c));
+  validated(mcpQuery, "query", queryOf(c));
   if (parseMediaType(c.req.header("Content-Type") ?? null).essence !== mediaTypes.json)
     throw new Problem("unsupported-media-type", "The body must be application/json.");
   const text = decodeText(await readBody(c.req.raw, bodyBytesMax));
@@ -78,7 +76,7 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
     const isCurrent = hasCurrentVersion(c, message);
     const result =
       message.method === "tools/call"
-        ? await called(c, message, text, asker(c, app, grant, cluster))
+        ? await called(c, message, text, asker(c, app, grant))
         : resultOf(message, isCurrent, grant);
     const envelope = { resultType: "complete", _meta: { "io.modelcontextprotocol/serverInfo": serverInfo } };
     return answer(c, 200, { id: message.id, result: { ...result, ...(isCurrent && envelope) } });
@@ -168,12 +166,12 @@ async function called(
 }
 
 /** Sends requests to the app within this isolate. They have the caller's permissions, tenant, place and trace. */
-function asker(c: Context<AppEnv>, app: Hono<AppEnv>, grant: Grant, cluster: string): Ask {
+function asker(c: Context<AppEnv>, app: Hono<AppEnv>, grant: Grant): Ask {
   const { url, signal, cf } = c.req.raw;
   const env = { ...c.env, mount: { prefix: prefixOf(c.env), authorize: async () => grant } };
   const traceparent = c.get("traceparent");
   return async (path, query, init) => {
-    const target = new URL(`/v1/clusters/${cluster}/logs${path}`, url);
+    const target = new URL(`/v1/logs${path}`, url);
     for (const [name, value] of Object.entries(query))
       if (value !== undefined) target.searchParams.set(name, String(value));
     const headers = { ...init?.headers, ...(traceparent && { traceparent }) };

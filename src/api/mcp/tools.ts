@@ -13,7 +13,7 @@ export const RESULT_LENGTH_MAX = 50_000;
 type Query = Readonly<Record<string, string | number | undefined>>;
 type Init = Pick<RequestInit, "method" | "body"> & { readonly headers: Readonly<Record<string, string>> };
 
-/** Asks the native API with the caller's permissions. `path` follows the path of the cluster's logs. */
+/** Asks the native API with the caller's permissions. `path` follows `/v1/logs`. */
 export type Ask = (path: string, query: Query, init?: Init) => Promise<Response>;
 
 interface Tool<Input extends z.ZodType = z.ZodType> {

@@ -40,9 +40,9 @@ const readiness = new WeakMap<Api, { readonly isReady: boolean; readonly until: 
 
 /** `GET /readyz`. */
 export const readyz = route({
-  summary: "Whether a leader serves in `main`",
+  summary: "Whether a leader serves",
   description:
-    "Needs no token, wakes no node and creates nothing: it is not ready before `main` is bootstrapped. If `main` has several groups, each needs a leader. An answer may be some seconds old.",
+    "Needs no token, wakes no node and creates nothing: it is not ready before the cluster is bootstrapped. If it has several groups, each needs a leader. An answer may be some seconds old.",
   responses: { 200: json("A majority of the voters knows the leader.", healthOutput) },
   async handle({ c, api, visit }) {
     const now = api.world.now();
@@ -77,7 +77,7 @@ const documentConfig = {
   info: {
     title: "Timberline",
     version,
-    description: "A replicated log on the edge. Paths without a cluster belong to the cluster `main`.",
+    description: "A replicated log on the edge.",
     license: { name: "MIT", url: "https://spdx.org/licenses/MIT.html" },
   },
   security: [{ bearer: [] }],
@@ -100,7 +100,7 @@ function documentOf(descriptions: readonly Description[]): string {
     type: "http",
     scheme: "bearer",
     description:
-      "An admin token; or a JWT of a secret (HS256) or of an identity provider (RS256, ES256, EdDSA) with the claims `actions`, `prefix` and, for a cluster other than `main`, `cluster`.",
+      "An admin token; or a JWT of a secret (HS256) or of an identity provider (RS256, ES256, EdDSA) with the claims `actions` and `prefix`.",
   });
   for (const describe of descriptions) describe(registry);
   return JSON.stringify(new OpenApiGeneratorV31(registry.definitions).generateDocument(documentConfig));

@@ -45,12 +45,13 @@ const metricsQuery = z.strictObject({
   ),
 });
 
-/** `GET /metrics` for `main`, and `GET /v1/clusters/{cluster}/metrics`. */
+/** `GET /metrics`. */
 export const metrics = route({
-  summary: "Metrics of a cluster, in the text format of Prometheus",
+  summary: "Metrics of the cluster, in the text format of Prometheus",
   description:
     "Asks each member and the object of the subscriptions, and wakes no member. A member that does not answer has only `up` and what the leader knows of it.",
   allows: "read",
+  problems: ["cluster-not-found"],
   query: metricsQuery,
   responses: {
     200: {
@@ -65,7 +66,7 @@ export const metrics = route({
     assertBootstrapped(surveyed);
     const nodes = nodesText(cluster, surveyed) + groupsText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
-    // These queries come second, because a query creates `main` if it does not exist.
+    // These queries come second, because a query creates the cluster if it does not exist.
     const later = await visit(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [delays, consumption, held] = await Promise.all([
@@ -87,8 +88,6 @@ export const metrics = route({
     return c.text(nodes + others.join(""), 200, { "Content-Type": expositionType });
   },
 });
-
-export const metricsInCluster = metrics;
 
 function nodesText(cluster: Cluster, surveyed: readonly Surveyed[]): string {
   const measured = surveyed.flatMap(({ group, seen }) =>

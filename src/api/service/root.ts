@@ -10,7 +10,7 @@ import { route } from "../../routing/api-route.ts";
 const links = {
   "/openapi.json": "the API, as an OpenAPI document",
   "/problems": "all its problems, and what to do about them",
-  "/v1/clusters/main": "the status of the cluster",
+  "/v1/cluster": "the status of the cluster",
   "/v1/logs": "its logs",
   "/metrics": "its metrics, for Prometheus",
   "/readyz": "whether a leader serves",
@@ -53,9 +53,6 @@ const headers = {
 /** `GET /`: the page for people, links for programs. Open to all. */
 export const root = route({
   summary: "Where to go from here",
-  query: z.strictObject({
-    cluster: z.string().optional().describe("The cluster that the page shows at first."),
-  }),
   responses: {
     200: {
       description: "A page for people, or links as JSON.",

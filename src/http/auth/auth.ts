@@ -4,23 +4,17 @@ import type { Limits } from "../../log/documents.ts";
 import { withoutForeignCookie } from "../browsers/origins.ts";
 import { type AppEnv, type Env, isLocal, isOpen, type Permissions } from "../env.ts";
 import { Problem } from "../problem.ts";
-import { clusterNameIn, MAIN } from "../scope.ts";
 import { asksForToken } from "./asks-for-token.ts";
 import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
 import { CLOCK_TOLERANCE_S, keysUrlOf, unauthorized, verified } from "./signed-token.ts";
 
 export type Action = Permissions["actions"][number];
 
-/** The permissions of a caller: `actions`, on logs whose name begins with `prefix`, in one cluster. */
+/** The permissions of a caller: `actions`, on logs whose name begins with `prefix`. */
 export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: Limits };
 
 /** The permissions of an administrator. */
-export const everything: Grant = {
-  actions: ["read", "append", "admin"],
-  prefix: "",
-  cluster: null,
-  expiresAt: null,
-};
+export const everything: Grant = { actions: ["read", "append", "admin"], prefix: "", expiresAt: null };
 
 /**
  * The permissions of the caller, which must include this action. Throws the problems `unauthorized`,
@@ -33,37 +27,33 @@ export async function authorize(
   credential: Credential | null = credentialInHeader(c),
 ): Promise<Grant> {
   const grant = await authenticate(c, credential);
-  assertAllowed(grant, action, clusterNameIn(c), log);
+  assertAllowed(grant, action, log);
   return grant;
 }
 
 /** Throws the problem `forbidden` unless the grant allows the action on this log. */
-export function assertAllowed(grant: Grant, action: Action, cluster: string, log: string): void {
-  if (!allows(grant, action, cluster, log))
-    throw new Problem("forbidden", limitOf(grant, action, cluster, log));
+export function assertAllowed(grant: Grant, action: Action, log: string): void {
+  if (!allows(grant, action, log)) throw new Problem("forbidden", limitOf(grant, action, log));
 }
 
 /**
  * A fork shows its source's records, so its creator must be allowed to read the source. The route has already checked `admin` on
  * the fork's own name. A later read needs `read` only on the fork's name. Throws the problem `forbidden`.
  */
-export function assertMayFork(c: Context<AppEnv>, grant: Grant, source: string): void {
-  assertAllowed(grant, "read", clusterNameIn(c), source);
+export function assertMayFork(grant: Grant, source: string): void {
+  assertAllowed(grant, "read", source);
 }
 
 /** Which part of a grant does not cover a request. */
-function limitOf(grant: Grant, action: Action, cluster: string, log: string): string {
-  if (grant.cluster !== null && grant.cluster !== cluster)
-    return `The token is only for the cluster "${grant.cluster}".`;
+function limitOf(grant: Grant, action: Action, log: string): string {
   if (!grant.actions.includes(action))
     return `The token does not allow "${action}", only ${grant.actions.map((one) => `"${one}"`).join(" and ") || "nothing"}.`;
   const only = `The token is only for logs whose names begin with "${grant.prefix}".`;
   return log === "" ? `${only} This needs one for all logs.` : only;
 }
 
-export function allows(grant: Grant, action: Action, cluster: string, log: string): boolean {
-  const isCluster = grant.cluster === null || grant.cluster === cluster;
-  return isCluster && grant.actions.includes(action) && log.startsWith(grant.prefix);
+export function allows(grant: Grant, action: Action, log: string): boolean {
+  return grant.actions.includes(action) && log.startsWith(grant.prefix);
 }
 
 /**
@@ -72,7 +62,7 @@ export function allows(grant: Grant, action: Action, cluster: string, log: strin
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
-  if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant);
+  if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant.prefix);
   c.set("tenant", grant.prefix);
   c.set("limits", grant.limits);
   return grant;
@@ -91,10 +81,10 @@ async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | n
 
 function grantBySite(permissions: Permissions | null): Grant {
   if (!permissions) throw unauthorized("The site does not know the caller.");
-  const { actions, prefix, cluster = MAIN, expiresAt = null, limits } = permissions;
-  if (limits === undefined) return { actions, prefix, cluster, expiresAt };
+  const { actions, prefix, expiresAt = null, limits } = permissions;
+  if (limits === undefined) return { actions, prefix, expiresAt };
   const { appendsPerSecond = null, bytes = null, logs = null, subscriptions = null } = limits;
-  return { actions, prefix, cluster, expiresAt, limits: { appendsPerSecond, bytes, logs, subscriptions } };
+  return { actions, prefix, expiresAt, limits: { appendsPerSecond, bytes, logs, subscriptions } };
 }
 
 /** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */

@@ -1,5 +1,4 @@
 import type { Limits } from "../../log/documents.ts";
-import { MAIN } from "../scope.ts";
 import * as z from "../zod.ts";
 
 const limit = (min: number, description: string) =>
@@ -26,10 +25,9 @@ export const limitsIn = ({
   ...rest
 }: z.output<typeof limitsJson>): Limits => ({ appendsPerSecond, ...rest });
 
-/** The permissions in a signed token. Without `cluster` they are for `main`. */
+/** The permissions in a signed token. */
 export const claims = z.object({
   actions: z.array(z.enum(["read", "append", "admin"])),
   prefix: z.string(),
-  cluster: z.string().default(MAIN),
   limits: limitsJson.transform(limitsIn).exactOptional(),
 });

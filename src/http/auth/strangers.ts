@@ -7,7 +7,7 @@ import { type Credential, isUpgrade } from "./credential.ts";
 /** The tenant of all strangers: readers who may read only public logs. No log's name begins like this. */
 export const STRANGERS = "(public)";
 
-const strangers: Grant = { actions: [], prefix: STRANGERS, cluster: null, expiresAt: null };
+const strangers: Grant = { actions: [], prefix: STRANGERS, expiresAt: null };
 
 export const hasPublicLogs = (env: Env): boolean => env.PUBLIC_LOGS === "on";
 
@@ -27,7 +27,7 @@ export async function authorizeReader(
     if (!(error instanceof Problem) || !hasPublicLogs(c.env) || isUpgrade(c)) throw error;
     const isUnknown = error.kind === "unauthorized" && credential === null;
     if (!isUnknown && error.kind !== "forbidden") throw error;
-    if (c.get("tenant") === undefined) await c.get("admit")?.(c, strangers);
+    if (c.get("tenant") === undefined) await c.get("admit")?.(c, STRANGERS);
     c.set("tenant", STRANGERS);
     c.set("refusal", error);
     return strangers;

@@ -1,6 +1,6 @@
 import { documentGrowth } from "../../log/documents.ts";
 import { batchOf } from "../../log/entry-codec.ts";
-import { BACKUPS_LOG, CATALOGUE, TENANTS_LOG } from "../../log/limits.ts";
+import { BACKUPS_LOG, TENANTS_LOG } from "../../log/limits.ts";
 import type { LogEntry } from "../../log/types.ts";
 import type { LogView } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -137,9 +137,9 @@ function makesRoom(entry: LogEntry): boolean {
 
 /** Whether an entry brings records, a new log, a new document such as a consumer, or a larger snapshot. */
 function isGrowth(entry: LogEntry, logs: LogView): boolean {
-  // The ways out of a full cluster stay open: to limit a tenant, to make another cluster, and to back up before a trim.
+  // The ways out of a full cluster stay open: to limit a tenant, and to back up before a trim.
   const name = "name" in entry ? entry.name : logs.lifeOf(entry.log)?.name;
-  if (name === TENANTS_LOG || name === CATALOGUE || name === BACKUPS_LOG) return false;
+  if (name === TENANTS_LOG || name === BACKUPS_LOG) return false;
   if (entry.kind === "document") return documentGrowth(entry, logs) > 0;
   return entry.kind === "create" || batchOf(entry) !== null;
 }

@@ -7,16 +7,9 @@ import type { Storage } from "../../storage/contract.ts";
 import { Ballast, type Database, isFullError } from "../../storage/database.ts";
 import { SqliteStorage } from "../../storage/sqlite.ts";
 import { accountLimitIn } from "../../transport/account-limit.ts";
-import {
-  bodyInHeaders,
-  type Deletion,
-  inHeaders,
-  pathOf,
-  paths,
-  type Witnessed,
-} from "../../transport/calls.ts";
+import { bodyInHeaders, inHeaders, pathOf, paths, type Witnessed } from "../../transport/calls.ts";
 import { decodeMessages, encodeMessages } from "../../transport/message-codec.ts";
-import type { Answer, Offspring } from "../../transport/protocol.ts";
+import type { Answer } from "../../transport/protocol.ts";
 import { decodeCall, encodeReply } from "../../transport/request-codec.ts";
 import type { Status } from "../../transport/status.ts";
 import type { Host } from "../host.ts";
@@ -24,8 +17,7 @@ import { ObjectCounters, servedLine } from "../measures.ts";
 import { Node } from "../node.ts";
 import { type NodeVars, optionsFrom } from "../options.ts";
 import { Alarm } from "./alarm.ts";
-import { Deletable } from "./deletable.ts";
-import { archivePrefix, ObjectHost } from "./object-host.ts";
+import { ObjectHost } from "./object-host.ts";
 import type { SocketFace } from "./socket-face.ts";
 
 /**
@@ -57,6 +49,7 @@ export interface NodeEnv extends NodeVars {
   readonly DELIVERERS: DurableObjectNamespace;
   /** The bucket of the archive, if there is one. */
   readonly ARCHIVE?: R2Bucket;
+  readonly CLUSTER?: string;
   readonly TRACE?: string;
 }
 
@@ -66,7 +59,6 @@ export interface NodeEnv extends NodeVars {
  */
 export abstract class NodeObject extends DurableObject<NodeEnv> {
   readonly #alarm: Alarm;
-  readonly #deletable: Deletable;
   readonly #node: Node;
   readonly #openSockets: () => Promise<SocketFace>;
   #opening: Promise<SocketFace> | null = null;
@@ -84,12 +76,6 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
     const nodes = own ? env.NODES.jurisdiction(own) : env.NODES;
     const deliverers = own ? env.DELIVERERS.jurisdiction(own) : env.DELIVERERS;
-    this.#deletable = new Deletable({
-      storage: ctx.storage,
-      bucket: env.ARCHIVE ?? null,
-      archivePrefix: (cluster) => archivePrefix(nodes, cluster),
-      askCatalogue: (cluster) => this.askCatalogue(cluster, this.#offspring),
-    });
     const options = optionsFrom(env);
     const host = new ObjectHost({
       counters: this.#counters,
@@ -119,9 +105,6 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     host: Host,
     guard: (run: () => void) => void,
   ): Promise<SocketFace>;
-
-  /** Whether a cluster is deleted; null if it is not known at all. Tells `offspring` of an erasure. Throws if there is no answer. */
-  protected abstract askCatalogue(cluster: string, offspring: Offspring | null): Promise<Deletion | null>;
 
   /** Where this node keeps its state. */
   protected openStorage(): Storage {
@@ -166,7 +149,6 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
 
   /** If this throws, the object is dropped, and the platform rings again. */
   override async alarm(): Promise<void> {
-    if (this.#deletable.isDeleted) return this.#restartAfter(this.#deletable.rang());
     this.#alarm.rang();
     this.#run(() => this.#node.alarm());
   }
@@ -185,8 +167,6 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   async #route(path: string, request: Request): Promise<Response> {
-    if (path === paths.deletion) return this.#learn(await request.json<Deletion>());
-    if (this.#deletable.isDeleted) return new Response(null, { status: 410 });
     switch (path) {
       case paths.messages:
         return exchange(request, (body) => this.#messages(body));
@@ -204,6 +184,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
         return Response.json(this.#jurisdiction((await request.json<{ mark: string | null }>()).mark));
       case paths.socket:
         return this.#accept(request);
+      case paths.erase:
+        return this.#erase();
       case paths.abort:
         return this.#abort(new URL(request.url).searchParams.has("erase"));
       default:
@@ -296,13 +278,6 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return news;
   }
 
-  /** Who else must hear of the cluster's deletion. A witness names all nodes, because the first ones may be empty. */
-  get #offspring(): Offspring | null {
-    const length = this.#witness(null)?.lastId;
-    if (length === undefined) return this.#node.offspring;
-    return { added: Array.from({ length }, (_, at) => at + 1), splits: [] };
-  }
-
   /** See `jurisdictionAt`. The first mark stays. */
   #jurisdiction(mark: string | null): string | null {
     if (this.#node.identity !== null || this.#witness(null) !== null) return "";
@@ -312,24 +287,21 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return known ?? mark;
   }
 
-  /** Learns of a deletion. If the object restarts, the caller asks again. So a deleted node answers when it can plan no more splits. */
-  async #learn(deletion: Deletion): Promise<Response> {
-    await this.#restartAfter(this.#deletable.learn(deletion));
-    return Response.json(this.#offspring);
-  }
-
-  /** Restarts the object if its cluster was deleted or undeleted, so that none of its work continues. */
-  async #restartAfter(learning: Promise<boolean>): Promise<void> {
-    if (await learning) this.ctx.abort("the cluster was deleted, or taken back");
+  /** See `eraseNode`. A node restarts, so that none of its work continues. */
+  async #erase(): Promise<Response> {
+    // No event may reach the node between the loss of its storage and the loss of its memory.
+    await this.ctx.blockConcurrencyWhile(async () => {
+      await this.ctx.storage.deleteAll();
+      await this.ctx.storage.sync();
+      if (this.#node.identity !== null) this.ctx.abort("the node was erased");
+    });
+    return new Response(null);
   }
 
   async #abort(erases: boolean): Promise<Response> {
     if (this.env.LOCAL !== "on") return new Response(null, { status: 404 });
-    // No event may reach the node between the loss of its storage and the loss of its memory.
-    await this.ctx.blockConcurrencyWhile(async () => {
-      if (erases) await this.ctx.storage.deleteAll().then(() => this.ctx.storage.sync());
-      this.ctx.abort("a crash was asked for");
-    });
+    if (erases) return this.#erase();
+    this.ctx.abort("a crash was asked for");
     return new Response(null);
   }
 

@@ -10,7 +10,7 @@ import { credentialInHeader } from "../../http/auth/credential.ts";
 import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import type { AppEnv } from "../../http/env.ts";
 import { Problem } from "../../http/problem.ts";
-import { clusterNameIn } from "../../http/scope.ts";
+import { clusterNameFrom } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
 import { deliverersOf } from "../../routing/jurisdiction.ts";
@@ -41,7 +41,7 @@ export async function jsonBody<T extends z.ZodType>(c: Context<AppEnv>, schema: 
 }
 
 /**
- * Sends an operation to the deliverer of the cluster in the path, and returns its answer. `payer` defaults to the caller's
+ * Sends an operation to the deliverer, and returns its answer. `payer` defaults to the caller's
  * tenant.
  */
 export async function operate(
@@ -80,9 +80,9 @@ async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<
   }
 }
 
-/** The stored subscriptions of the cluster in the path. */
+/** The stored subscriptions. */
 export function storeOf(c: Context<AppEnv>, api: Api): Store {
-  return new Store(backingOf(api, clusterNameIn(c), () => callOf(c, api.world, REQUEST_TIMEOUT_MS)));
+  return new Store(backingOf(api, () => callOf(c, api.world, REQUEST_TIMEOUT_MS)));
 }
 
 /** A value of a request, checked by `schema`. Throws `INVALID_REQUEST`. */
@@ -104,7 +104,7 @@ export async function authorizeTargets(
   targets: readonly string[],
 ): Promise<Grant> {
   const grant = await authenticate(c, credentialInHeader(c));
-  assertAllAllowed(c, grant, action, targets);
+  assertAllAllowed(grant, action, targets);
   return grant;
 }
 
@@ -125,7 +125,7 @@ export async function authorizeSubscription(c: Context<AppEnv>, api: Api, action
   const grant = await authorizeTargets(c, action, []);
   const id = idOf(c, grant);
   const stored = grant.prefix === "" ? null : await storeOf(c, api).get(id);
-  if (stored !== null) assertAllAllowed(c, grant, action, targetsIn(stored.subscription));
+  if (stored !== null) assertAllAllowed(grant, action, targetsIn(stored.subscription));
   return id;
 }
 
@@ -135,13 +135,8 @@ export function targetsIn({ configuration, links }: Subscription): readonly stri
   return [...targetsOf(configuration), ...paths];
 }
 
-function assertAllAllowed(
-  c: Context<AppEnv>,
-  grant: Grant,
-  action: Action,
-  targets: readonly string[],
-): void {
-  for (const target of [grant.prefix, ...targets]) assertAllowed(grant, action, clusterNameIn(c), target);
+function assertAllAllowed(grant: Grant, action: Action, targets: readonly string[]): void {
+  for (const target of [grant.prefix, ...targets]) assertAllowed(grant, action, target);
 }
 
 /**
@@ -159,7 +154,7 @@ export async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys) {
   if (!claims?.sub.endsWith(name))
     throw new Refusal("TOKEN_INVALID", "The request carries no token of this subscription.");
   const payer = payerOf(claims, api.world.now());
-  await c.get("admit")?.(c, { cluster: clusterNameIn(c), prefix: payer });
+  await c.get("admit")?.(c, payer);
   return { id: claims.sub, token, payer };
 }
 
@@ -169,14 +164,9 @@ const keptMs = 60_000;
 /** How soon a cluster that had no secret is asked again, ms: a worker may have claimed a wake since then. */
 const noSecretMs = 1_000;
 
-/** The problems of a cluster that is not there. */
-const missing: readonly string[] = ["cluster-not-found", "cluster-deleted"];
-
-const noKeys: CallerKeys = { published: [], secret: null };
-
 /**
- * The keys of clusters, as this isolate last saw them. Anyone may ask for them. So a request wakes no node, and reaches the
- * deliverer at most once a minute.
+ * The cluster's keys, as this isolate last saw them. Anyone may ask for them. So a request wakes no node, and reaches the
+ * deliverer at most once a minute. They are kept by the cluster's name, because an isolate can outlive a change of `CLUSTER`.
  */
 export class KnownKeys {
   readonly #api: Api;
@@ -186,24 +176,15 @@ export class KnownKeys {
     this.#api = api;
   }
 
-  /**
-   * The keys of the cluster in the path, at most `ageMs` old. A cluster that is not there has none. Throws the problem
-   * `unavailable`.
-   */
+  /** The keys, at most `ageMs` old. Throws the problem `unavailable`. */
   async of(c: Context<AppEnv>, ageMs: number = keptMs): Promise<CallerKeys> {
-    const cluster = clusterNameIn(c);
+    const cluster = clusterNameFrom(c.env);
     const now = this.#api.world.now();
     const known = this.#known.get(cluster);
     if (known !== undefined && now < known.at + ageMs) return known.keys;
     // While this request asks, other requests get the old keys.
     if (known !== undefined) this.#known.set(cluster, { ...known, at: now });
-    try {
-      return await readFromDeliverer("keys", this.#ask(c, cluster, now));
-    } catch (error) {
-      // Strangers must not learn which clusters exist, so a missing cluster looks like a new one.
-      if (error instanceof Problem && missing.includes(error.kind)) return noKeys;
-      throw error;
-    }
+    return readFromDeliverer("keys", this.#ask(c, now));
   }
 
   /** The secret of worker tokens; null: there is no such token yet. */
@@ -213,17 +194,16 @@ export class KnownKeys {
 
   /** Drops the cluster's keys, because they may have just changed. */
   forget(c: Context<AppEnv>): void {
-    this.#known.delete(clusterNameIn(c));
+    this.#known.delete(clusterNameFrom(c.env));
   }
 
-  async #ask(c: Context<AppEnv>, name: string, now: number): Promise<CallerKeys> {
-    const call = callOf(c, this.#api.world, REQUEST_TIMEOUT_MS);
-    const cluster = await this.#api.directory.resolveForAnyone(call, name, now);
+  async #ask(c: Context<AppEnv>, now: number): Promise<CallerKeys> {
+    const { cluster } = await visitStreams(c, this.#api);
     const deliverers = deliverersOf(c.env);
     const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, REQUEST_TIMEOUT_MS);
-    if (!answer.ok) throw new TransportError(`the deliverer of ${name} gives no keys`);
+    if (!answer.ok) throw new TransportError(`the deliverer of ${cluster.name} gives no keys`);
     const keys = await answer.json<CallerKeys>();
-    this.#known.set(name, { keys, at: now });
+    this.#known.set(cluster.name, { keys, at: now });
     return keys;
   }
 }

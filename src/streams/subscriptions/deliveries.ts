@@ -183,7 +183,6 @@ export class Deliveries {
   }
 
   #postpone(known: KnownSubscription, error: unknown): void {
-    if (isOfDeletedCluster(error)) return;
     console.error(`the subscription ${known.id} must wait:`, error);
     const { around } = this.#parts;
     around.arm(around.now() + againMs);
@@ -205,10 +204,6 @@ function boundsOf({ host, tenant, stored }: KnownSubscription): readonly Bound[]
   if (tenant !== "") bounds.push([`failing ${tenant}`, failingCallsMax - 1]);
   return [...bounds, ["failing", failingCallsMax]];
 }
-
-/** Whether an error says that the cluster is deleted. Then no work is left. If the deletion is undone, the cluster sends news. */
-export const isOfDeletedCluster = (error: unknown): boolean =>
-  error instanceof Problem && error.kind === "cluster-deleted";
 
 /**
  * Appends the current wake to the wake stream (Durable Streams §7.2), exactly once, however often it is tried. A subscription

@@ -47,7 +47,7 @@ export class GroupReader {
       this.#heard.add(group);
       return result;
     } catch (error) {
-      if (group === 0 || !(error instanceof Problem) || error.kind === "cluster-deleted") throw error;
+      if (group === 0 || !(error instanceof Problem)) throw error;
       if (!this.#silences.has(group)) void this.#probe(group, { problem: error, isNeeded: true });
       return error;
     }

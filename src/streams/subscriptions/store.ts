@@ -8,7 +8,7 @@ import type { Document } from "../../log/view.ts";
 import { toIndex } from "../../raft/types.ts";
 import { outcomeUnknown } from "../../routing/attempts.ts";
 import type { Cluster } from "../../routing/cluster.ts";
-import { type Api, inEach, type Visit } from "../../routing/visit.ts";
+import { type Api, clusterFor, inEach, type Visit } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import type { ResultOf } from "../../transport/answers.ts";
 import type { Carried, Query } from "../../transport/protocol.ts";
@@ -163,18 +163,18 @@ export interface Backing {
   query<Q extends Query>(query: Q, group?: number): Promise<ResultOf<Q>>;
 }
 
-/** The cluster with this name. `begin` makes a new `Call` for each request. */
-export function backingOf(api: Api, name: string, begin: () => Call): Backing {
+/** The Worker's cluster. `begin` makes a new `Call` for each request. */
+export function backingOf(api: Api, begin: () => Call): Backing {
   let first: Cluster | null = null;
   const known = (): readonly Cluster[] => {
     const groups = first && api.roster.groups(first);
     // A guess would make the streams of the other groups look deleted.
-    if (groups === null) throw new Error(`the groups of the cluster ${name} are not known yet`);
+    if (groups === null) throw new Error("the groups of the cluster are not known yet");
     return groups;
   };
   const visit = async (group: number): Promise<Visit> => {
     const call = begin();
-    first = await api.directory.resolve(call, name);
+    first = await clusterFor(api, call);
     const cluster = group === 0 ? first : known().find((one) => firstSlotOf(one.name) === group);
     if (cluster === undefined) throw new Error(`no group is known at the slot ${group}`);
     return { api, call, cluster };

@@ -2,7 +2,6 @@ import type { Context } from "hono";
 import { allows, assertConfigured } from "../../http/auth/auth.ts";
 import { type AppEnv, isLocal } from "../../http/env.ts";
 import type { Routes } from "../../http/lazy-app.ts";
-import { clusterNameIn } from "../../http/scope.ts";
 import * as z from "../../http/zod.ts";
 import type { Api } from "../../routing/visit.ts";
 import { subscriptionInput, targetsOf } from "./configuration.ts";
@@ -130,7 +129,7 @@ const put: Route = {
     if (!response.ok) return response;
     // The subscription may have existed, with streams that other tokens have linked.
     const made = await response.json<z.infer<typeof subscriptionOutput>>();
-    const streams = made.streams.filter(({ path }) => allows(grant, "read", clusterNameIn(c), path));
+    const streams = made.streams.filter(({ path }) => allows(grant, "read", path));
     return Response.json({ ...made, streams }, { status: response.status });
   },
 };
@@ -144,7 +143,7 @@ const list: Route = {
   responses: { 200: json(subscriptionsOutput, "The subscriptions by id, without their streams.") },
   async handle(c, api) {
     const grant = await authorizeTargets(c, "read", []);
-    const mayRead = (target: string): boolean => allows(grant, "read", clusterNameIn(c), target);
+    const mayRead = (target: string): boolean => allows(grant, "read", target);
     const all = (await storeOf(c, api).all(grant.prefix)).map((stored) => stored.subscription);
     const subscriptions = all.filter((one) => targetsIn(one).every(mayRead)).map(listedOf);
     return c.json({ subscriptions }, 200, { "Cache-Control": "no-store" });

@@ -2,7 +2,7 @@ import { Problem, problemResponse } from "../../http/problem.ts";
 import { delivererPaths } from "../../transport/deliverer.ts";
 import { costMs, Pace } from "../../transport/pace.ts";
 import { byTimer } from "../../transport/time.ts";
-import { Deliveries, isOfDeletedCluster, type WorkParts } from "./deliveries.ts";
+import { Deliveries, type WorkParts } from "./deliveries.ts";
 import { GroupReader } from "./group-reader.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
@@ -204,7 +204,6 @@ export class Subscriptions {
     try {
       await this.#load();
     } catch (error) {
-      if (isOfDeletedCluster(error)) return;
       console.error("the subscriptions can't be read:", error);
       return this.#around.arm(this.#around.now() + againMs);
     }

@@ -13,7 +13,7 @@ beforeEach(async () => {
 });
 
 async function backup(query = ""): Promise<readonly Part[]> {
-  const response = await api.request("GET", `/v1/clusters/main/backup${query}`);
+  const response = await api.request("GET", `/v1/cluster/backup${query}`);
   expect(response.status).toBe(200);
   return partsIn(response);
 }
@@ -43,21 +43,8 @@ describe("a backup", () => {
     const other = new Harness();
     other.nodes.clock = api.nodes.clock;
     await other.send("PUT", "/v1/logs/a");
-    const answer = await other.request("GET", "/v1/clusters/main/backup");
+    const answer = await other.request("GET", "/v1/cluster/backup");
     expect((await partsIn(answer))[0]).not.toEqual(head);
-  });
-
-  test("of another cluster has all its pages from that cluster", async () => {
-    await api.send("PUT", "/v1/clusters/eu");
-    await api.send("PUT", "/v1/clusters/eu/logs/b");
-    for (let count = 0; count < 3; count++)
-      await api.sendJson("POST", "/v1/clusters/eu/logs/b/records", {
-        records: [{ data: "x".repeat(900_000) }],
-      });
-    api.nodes.asked.length = 0;
-    const parts = await partsIn(await api.request("GET", "/v1/clusters/eu/backup"));
-    expect(parts.at(-1)).toMatchObject({ kind: "end", index: 5 });
-    expect(new Set(api.nodes.asked.map(({ group }) => group))).toEqual(new Set(["eu"]));
   });
 
   test("can be made of a cluster that is full", async () => {
@@ -82,12 +69,12 @@ describe("a backup", () => {
   });
 
   test("does not go on beyond its end", async () => {
-    const beyond = await api.send("GET", "/v1/clusters/main/backup?after=3");
+    const beyond = await api.send("GET", "/v1/cluster/backup?after=3");
     expect(beyond).toMatchObject(problem(400, "invalid-request", { detail: expect.stringContaining("2") }));
   });
 
   test("has no group that the cluster lacks", async () => {
-    const answer = await api.send("GET", "/v1/clusters/main/backup?group=8");
+    const answer = await api.send("GET", "/v1/cluster/backup?group=8");
     expect(answer).toMatchObject(problem(404, "group-not-found"));
   });
 
@@ -97,9 +84,7 @@ describe("a backup", () => {
       ["GET", "backup"],
       ["POST", "restore"],
     ] as const)
-      expect(await guarded.send(method, `/v1/clusters/main/${path}`)).toMatchObject(
-        problem(401, "unauthorized"),
-      );
+      expect(await guarded.send(method, `/v1/cluster/${path}`)).toMatchObject(problem(401, "unauthorized"));
   });
 });
 
@@ -116,8 +101,7 @@ describe("a restore", () => {
     return { kind: "finish", tail: 1, state, timestamp: 1, producer: null, deleted: false };
   };
   const step = (one: object, name = "b") => ({ kind: "restore", name, from, step: one });
-  const restore = (body: BodyInit, cluster = "main") =>
-    api.send("POST", `/v1/clusters/${cluster}/restore`, { body });
+  const restore = (body: BodyInit) => api.send("POST", "/v1/cluster/restore", { body });
   const send = (...steps: readonly unknown[]) => restore(new Uint8Array(pack(steps)));
 
   test("does its steps in their order, and twice as once", async () => {
@@ -155,7 +139,7 @@ describe("a restore", () => {
     ["another value", new Uint8Array([1])],
     ["no list of steps", new Uint8Array(pack([1]))],
     ["another command", new Uint8Array(pack([{ kind: "delete", name: "a" }]))],
-    ["a reserved name", new Uint8Array(pack([step(begin, "_clusters")]))],
+    ["a reserved name", new Uint8Array(pack([step(begin, "_tenants")]))],
     ["an unknown step", new Uint8Array(pack([step({ kind: "end" })]))],
     ["an unknown member", new Uint8Array(pack([step({ ...begin, earliest: 0 })]))],
     ["a negative place", new Uint8Array(pack([step({ ...begin, start: -1 })]))],

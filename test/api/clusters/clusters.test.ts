@@ -13,159 +13,87 @@ beforeEach(() => {
   api = new Harness();
 });
 
-const put = (name: string, regions?: readonly string[]) =>
-  regions === undefined
-    ? api.send("PUT", `/v1/clusters/${name}`)
-    : api.send("PUT", `/v1/clusters/${name}`, {
-        body: JSON.stringify({ regions }),
-        headers: { "Content-Type": "application/json" },
-      });
+const refusedAs = (kind: string) => expect(api.bootstrap()).rejects.toMatchObject({ kind });
 
 const of = (name: string) => [...api.nodes.touched].filter(([node]) => node.startsWith(`${name}/`));
 
 describe("bootstrap", () => {
   test("makes every node a member, in its region", async () => {
     const regions = ["weur", "weur", "apac-ne", "me", "afr"];
-    expect(await put("one", regions)).toMatchObject({ status: 201, json: { name: "one", regions } });
-    expect(of("one")).toEqual(regions.map((region, at) => [`one/${at + 1}`, region]));
-    expect((await api.send("GET", "/v1/clusters")).json.clusters).toEqual([
-      { name: "main", regions: ["wnam", "enam", "weur"] },
-      { name: "one", regions },
-    ]);
+    api = new Harness({ LOCAL: "on", REGIONS: regions.join() });
+    expect((await api.send("GET", "/v1/logs")).status).toBe(200);
+    expect(of("main")).toEqual(regions.map((region, at) => [`main/${at + 1}`, region]));
   });
 
-  test("twice changes nothing, in any isolate", async () => {
-    await put("one", ["oc"]);
-    for (const isolate of [api, api.sibling()]) {
-      const again = await isolate.send("PUT", "/v1/clusters/one");
-      expect(again).toMatchObject({ status: 200, json: { regions: ["oc"] } });
-    }
-    expect((await api.send("GET", "/v1/clusters")).json.clusters).toHaveLength(2);
-  });
-
-  test("with other regions is refused", async () => {
-    await put("one", ["oc"]);
-    const refused = problem(409, "cluster-exists", { regions: ["oc"] });
-    expect(await put("one", ["me"])).toMatchObject(refused);
-    api = Object.assign(api.sibling());
-    expect(await put("one", ["oc", "oc", "oc"])).toMatchObject(refused);
-    expect(await put("main", ["oc"])).toMatchObject(problem(409, "cluster-exists"));
-    expect(await put("main")).toMatchObject({ status: 200 });
-  });
-
-  test("that fails on the way goes on where it stopped", async () => {
-    await put("main");
-    api.nodes.down.add("one/3");
-    const refused = await put("one");
-    expect(refused).toMatchObject(problem(503, "cluster-incomplete"));
-    expect(refused.headers.get("Retry-After")).toBe("1");
-    expect((await api.send("GET", "/v1/clusters")).json.clusters).toHaveLength(1);
-    expect(await api.send("GET", "/v1/clusters/one/logs")).toMatchObject(problem(404, "cluster-not-found"));
-    api.nodes.down.clear();
-    expect(await put("one")).toMatchObject({ status: 201 });
-    expect(await api.send("GET", "/v1/clusters/one/logs")).toMatchObject({ status: 200 });
+  test("twice changes nothing, and with other regions is refused", async () => {
+    await api.bootstrap();
+    const prepare = vi.spyOn(api.nodes, "prepare");
+    await api.bootstrap();
+    api = api.deployed({ REGIONS: "oc,oc,oc,oc,oc" });
+    await refusedAs("cluster-incomplete");
+    expect(prepare).not.toHaveBeenCalled();
   });
 
   test("finds no node lost that another caller set up meanwhile", async () => {
-    await put("one");
+    await api.bootstrap();
     const status = api.nodes.status.bind(api.nodes);
     const late = vi.spyOn(api.nodes, "status").mockImplementation(status);
     late.mockResolvedValueOnce(null);
-    expect((await put("one")).status).toBeOneOf([200, 201]);
+    await api.bootstrap();
     expect(late).toHaveBeenCalledTimes(4);
   });
 
   test("prepares no node again, because that node may have voted and lost its storage meanwhile", async () => {
     const start = api.nodes.start.bind(api.nodes);
     const some = vi.spyOn(api.nodes, "start").mockImplementation(async (to) => to.id === 3 || start(to));
-    await put("main");
+    await api.bootstrap();
     some.mockRestore();
     const prepare = vi.spyOn(api.nodes, "prepare");
-    expect(await put("main")).toMatchObject({ status: 201 });
+    await api.bootstrap();
     expect(prepare).not.toHaveBeenCalled();
+    expect((await api.send("GET", "/v1/cluster")).json.members[2]).toMatchObject({ state: "started" });
   });
 
   test("of a cluster that runs sets no lost node up again", async () => {
-    await put("one");
-    api.nodes.loseStorage("one/2");
-    expect(await put("one")).toMatchObject(problem(503, "node-lost", { nodes: [2] }));
-    expect((await api.send("GET", "/v1/clusters/one")).json.members[1]).toMatchObject({ state: "absent" });
-  });
-
-  test("that is listed by another isolate first is listed once", async () => {
-    await put("main");
-    api.nodes.faults.set("main/1", ["lost-after"]);
-    const [a, b] = await Promise.all([put("one"), api.sibling().send("PUT", "/v1/clusters/one")]);
-    expect([a.status, b.status].every((status) => status === 200 || status === 201)).toBe(true);
-    const { clusters } = (await api.sibling().send("GET", "/v1/clusters")).json;
-    expect(clusters.map(({ name }: { name: string }) => name)).toEqual(["main", "one"]);
-  });
-
-  test.each([
-    "{",
-    "[]",
-    '{"regions":[]}',
-    '{"regions":["oc","oc"]}',
-    '{"regions":["mars"]}',
-    '{"regions":"oc"}',
-    '{"nodes":3}',
-  ])("refuses %s", async (body) => {
-    const headers = { "Content-Type": "application/json" };
-    expect(await api.send("PUT", "/v1/clusters/one", { body, headers })).toMatchObject(
-      problem(400, "invalid-body"),
-    );
-    expect(of("one")).toEqual([]);
-  });
-
-  test("refuses other bodies", async () => {
-    const text = { body: "regions: oc", headers: { "Content-Type": "text/plain" } };
-    expect(await api.send("PUT", "/v1/clusters/one", text)).toMatchObject(
-      problem(415, "unsupported-media-type"),
-    );
-    const huge = { body: "x".repeat(4_097), headers: { "Content-Type": "application/json" } };
-    expect(await api.send("PUT", "/v1/clusters/one", huge)).toMatchObject(problem(413, "too-large"));
-  });
-
-  test.each(["_one", "One", "-one", "a_b", "x".repeat(64), "a%2Fb", "%00"])(
-    "refuses the name %s",
-    async (name) => {
-      expect(await put(name)).toMatchObject(problem(400, "invalid-request"));
-    },
-  );
-});
-
-describe("a name that is in no catalogue", () => {
-  test.each([
-    ["GET", ""],
-    ["GET", "/logs"],
-    ["PUT", "/logs/a"],
-    ["GET", "/logs/a/records"],
-    ["POST", "/logs/a/records"],
-  ])("%s …%s is refused, and none of its objects is touched", async (method, path) => {
-    const init = method === "POST" ? { body: "x" } : {};
-    const refused = await api.send(method, `/v1/clusters/stranger${path}`, init);
-    expect(refused).toMatchObject(problem(404, "cluster-not-found"));
-    expect(of("stranger")).toEqual([]);
-  });
-
-  test("is found once another isolate has made it", async () => {
-    const other = api.sibling();
-    expect((await other.send("GET", "/v1/clusters/one/logs")).status).toBe(404);
-    await put("one");
-    expect((await other.send("GET", "/v1/clusters/one/logs")).status).toBe(200);
+    await api.bootstrap();
+    api.nodes.loseStorage("main/2");
+    await refusedAs("node-lost");
+    expect((await api.send("GET", "/v1/cluster")).json.members[1]).toMatchObject({ state: "absent" });
   });
 });
 
-describe("main", () => {
+describe("the variable CLUSTER", () => {
+  test("names another cluster at once, also in an isolate that knows the groups and logs of the old one", async () => {
+    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+    const names = [...namesIn(0), ...namesIn(3)];
+    for (const name of names) await api.send("PUT", `/v1/logs/${name}`);
+    api.nodes.touched.clear();
+    const after = api.deployed({ CLUSTER: "main2", GROUPS: "1" });
+    expect(await after.send("GET", "/v1/cluster")).toMatchObject(problem(404, "cluster-not-found"));
+    for (const name of names) expect((await after.send("PUT", `/v1/logs/${name}`)).status).toBe(201);
+    expect((await after.send("GET", "/v1/cluster")).json.name).toBe("main2");
+    expect([...api.nodes.touched.keys()]).toEqual(["main2/1", "main2/2", "main2/3"]);
+    expect((await api.send("GET", "/v1/logs")).json.logs).toHaveLength(names.length);
+  });
+
+  test.each(["main~8", "main/1", "_one", "One", "-one", "x".repeat(64)])("can't be %s", async (CLUSTER) => {
+    expect(await api.deployed({ CLUSTER }).send("GET", "/v1/logs")).toMatchObject(
+      problem(500, "misconfigured"),
+    );
+    expect(api.nodes.touched.size).toBe(0);
+  });
+});
+
+describe("the cluster", () => {
   test("is made on first use", async () => {
-    expect(await api.send("GET", "/v1/clusters/main")).toMatchObject(problem(404, "cluster-not-found"));
+    expect(await api.send("GET", "/v1/cluster")).toMatchObject(problem(404, "cluster-not-found"));
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
     expect(of("main")).toEqual([
       ["main/1", "wnam"],
       ["main/2", "enam"],
       ["main/3", "weur"],
     ]);
-    expect((await api.send("GET", "/v1/clusters/main")).status).toBe(200);
+    expect((await api.send("GET", "/v1/cluster")).status).toBe(200);
   });
 
   test("half made is made whole", async () => {
@@ -182,7 +110,7 @@ describe("main", () => {
     const place = { latitude: "50", longitude: "4" };
     expect(await api.send("GET", "/v1/logs/a", { cf: place })).toMatchObject({ status: 200 });
     // Not what its leader still believes of its log.
-    expect((await api.send("GET", "/v1/clusters/main")).json.members[2]).toEqual({
+    expect((await api.send("GET", "/v1/cluster")).json.members[2]).toEqual({
       ...{ id: 3, region: expect.any(String), part: "voter", state: "absent" },
     });
   });
@@ -202,25 +130,16 @@ describe("a group whose nodes have all lost their storage", () => {
   };
 
   test.each([
-    ["main", "main", "0"],
-    ["main", "main~8", "8"],
-    ["one", "one", "0"],
-    ["one", "one~8", "8"],
-  ])("is not set up again in %s: %s", async (cluster, group, id) => {
+    ["main", "0"],
+    ["main~8", "8"],
+  ])("is not set up again: %s", async (group, id) => {
     api = new Harness({ LOCAL: "on", GROUPS: "2" });
-    await api.sendJson("PUT", `/v1/clusters/${cluster}`, { groups: 2 });
+    await api.send("GET", "/v1/logs");
     wipe(group);
-    for (const isolate of [api, api.sibling()]) {
-      expect(await isolate.send("GET", `/v1/clusters/${cluster}/logs`)).toMatchObject(
-        problem(503, "no-leader"),
-      );
-      expect(await isolate.send("PUT", `/v1/clusters/${cluster}`)).toMatchObject(
-        problem(503, "node-lost", { nodes: [1, 2, 3] }),
-      );
-    }
-    expect((await api.sibling().send("GET", `/v1/clusters/${cluster}?group=${id}`)).json.storage_lost).toBe(
-      true,
-    );
+    for (const isolate of [api, api.sibling()])
+      expect(await isolate.send("GET", "/v1/logs")).toMatchObject(problem(503, "no-leader"));
+    await refusedAs("node-lost");
+    expect((await api.sibling().send("GET", `/v1/cluster?group=${id}`)).json.storage_lost).toBe(true);
   });
 
   test.each(["main", "main~8"])(
@@ -228,9 +147,9 @@ describe("a group whose nodes have all lost their storage", () => {
     async (lost) => {
       api = new Harness({ LOCAL: "on", GROUPS: "2" });
       const [other, id, [name]] = lost === "main" ? ["main~8", "8", namesIn(3)] : ["main", "0", namesIn(0)];
-      await put("main");
+      await api.bootstrap();
       await api.send("PUT", `/v1/logs/${name}`);
-      await api.send("DELETE", `/v1/clusters/main/members/1?group=${id}`);
+      await api.send("DELETE", `/v1/cluster/members/1?group=${id}`);
       api.nodes.loseStorage(`${other}/1`);
       wipe(lost);
       expect(await api.sibling().send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
@@ -240,29 +159,29 @@ describe("a group whose nodes have all lost their storage", () => {
   test("is not a group that the bootstrap has not come to", async () => {
     api = new Harness({ LOCAL: "on", GROUPS: "2" });
     api.nodes.down.add("main~8/3");
-    await put("main");
+    await refusedAs("cluster-incomplete");
     api.nodes.down.clear();
-    const { groups } = (await api.send("GET", "/v1/clusters/main")).json;
+    const { groups } = (await api.send("GET", "/v1/cluster")).json;
     expect(groups[1].members).toMatchObject(Array(3).fill({ state: "absent" }));
     expect(groups[1]).not.toHaveProperty("storage_lost");
   });
 
   test("is not a group that has lost one node before the start", async () => {
     const start = vi.spyOn(api.nodes, "start").mockRejectedValue(new TransportError("lost"));
-    await put("main");
+    await refusedAs("cluster-incomplete");
     start.mockRestore();
     api.nodes.loseStorage("main/3");
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
   });
 
   test("is not set up again, and not called new, while its witness is silent", async () => {
-    await put("main");
+    await api.bootstrap();
     wipe("main");
     api.nodes.down.add("main/0");
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject(problem(503, "no-leader"));
-    expect(await put("main")).toMatchObject(problem(503, "cluster-incomplete"));
+    await refusedAs("cluster-incomplete");
     expect(await api.nodes.status({ cluster: "main", id: 1, region: "" })).toBeNull();
-    expect(await api.send("GET", "/v1/clusters/main")).toMatchObject({ status: 200, json: { leader: null } });
+    expect(await api.send("GET", "/v1/cluster")).toMatchObject({ status: 200, json: { leader: null } });
   });
 
   test.each(
@@ -273,16 +192,16 @@ describe("a group whose nodes have all lost their storage", () => {
   )("has its witness outside of %s, in the same jurisdiction", async (REGIONS, region) => {
     api = new Harness({ LOCAL: "on", REGIONS });
     const witness = vi.spyOn(api.nodes, "witness");
-    await put("main");
+    await api.bootstrap();
     expect(witness.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
   });
 
   test("is not set up again after its witness was lost, if the members have changed since", async () => {
-    await put("main");
+    await api.bootstrap();
     api.nodes.witnessed.clear();
-    await api.send("DELETE", "/v1/clusters/main/members/3");
+    await api.send("DELETE", "/v1/cluster/members/3");
     wipe("main");
-    expect(await put("main")).toMatchObject(problem(503, "node-lost"));
+    await refusedAs("node-lost");
   });
 
   test("has a witness before any node starts", async () => {
@@ -290,40 +209,18 @@ describe("a group whose nodes have all lost their storage", () => {
     vi.spyOn(api.nodes, "witness")
       .mockResolvedValueOnce(null)
       .mockRejectedValueOnce(new TransportError("lost"));
-    expect(await put("main")).toMatchObject(problem(503, "cluster-incomplete"));
+    await refusedAs("cluster-incomplete");
     expect(start).not.toHaveBeenCalled();
-    expect(await put("main")).toMatchObject({ status: 201 });
+    expect((await api.send("GET", "/v1/logs")).status).toBe(200);
   });
 
   test("is not one that another caller has set up during the look at its status", async () => {
-    await put("main");
+    await api.bootstrap();
     vi.spyOn(api.nodes, "status")
       .mockResolvedValueOnce(null)
       .mockResolvedValueOnce(null)
       .mockResolvedValueOnce(null);
-    expect(await api.send("GET", "/v1/clusters/main")).toMatchObject({ status: 200, json: { leader: 1 } });
-  });
-
-  test("takes the catalogue with it, but no other cluster", async () => {
-    await api.sendJson("PUT", "/v1/clusters/one", { groups: 2 });
-    await api.send("PUT", "/v1/clusters/one/logs/a");
-    wipe("main");
-    api.nodes.loseStorage("one/1");
-    api.nodes.leaders.set("one", 2);
-    const fresh = api.sibling();
-    expect((await fresh.send("GET", "/v1/clusters/one/logs")).json.logs).toMatchObject([{ name: "a" }]);
-    expect((await fresh.send("GET", "/v1/clusters/one")).json.groups).toHaveLength(2);
-    const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
-    expect(await fresh.send("GET", "/v1/clusters/two/logs")).toMatchObject(lost);
-    expect(await fresh.send("PUT", "/v1/clusters/two")).toMatchObject(lost);
-  });
-
-  test("is not a `main` that only has no leader: then no object of an unknown cluster is touched", async () => {
-    await put("main");
-    for (const id of [1, 2]) api.nodes.loseStorage(`main/${id}`);
-    api.nodes.leaders.set("main", null);
-    expect(await api.send("GET", "/v1/clusters/two/logs")).toMatchObject(problem(503, "no-leader"));
-    expect(of("two")).toEqual([]);
+    expect(await api.send("GET", "/v1/cluster")).toMatchObject({ status: 200, json: { leader: 1 } });
   });
 });
 
@@ -338,7 +235,7 @@ describe("the status of a cluster", () => {
       failing: { count: 1, longest: { broken: 2 } },
       stopped: { count: 2, longest: { mailer: 3, billing: 4 } },
     });
-    const { json } = await harness.send("GET", "/v1/clusters/main");
+    const { json } = await harness.send("GET", "/v1/cluster");
     expect(json.stopped_subscriptions).toEqual(["mailer", "billing"]);
   });
 
@@ -346,7 +243,7 @@ describe("the status of a cluster", () => {
     await api.send("PUT", "/v1/logs/a");
     api.nodes.leaders.set("main", 2);
     api.nodes.down.add("main/3");
-    const { status, json } = await api.send("GET", "/v1/clusters/main");
+    const { status, json } = await api.send("GET", "/v1/cluster");
     expect(status).toBe(200);
     const counters = { alarms: 1, calls: 2, rows: 3 };
     const awake = { corrupt_entries: 0, format: newestFormat, asleep: false, counters };
@@ -384,7 +281,7 @@ describe("the status of a cluster", () => {
         told && { ...told, peers: told.peers.map((peer) => (peer.id === 3 ? { ...peer, ...unknown } : peer)) }
       );
     };
-    const { json } = await api.send("GET", "/v1/clusters/main");
+    const { json } = await api.send("GET", "/v1/cluster");
     expect(json.members.map(({ lag }: { lag?: number }) => lag)).toEqual([0, 0, undefined]);
   });
 
@@ -397,17 +294,17 @@ describe("the status of a cluster", () => {
       await api.send("GET", path);
       return api.nodes.asked.filter(({ request }) => request.kind === "read-index").map(({ node }) => node);
     };
-    expect(await woken("/v1/clusters/main")).toEqual([]);
+    expect(await woken("/v1/cluster")).toEqual([]);
     api.nodes.down.add("main/1");
-    expect(await woken("/v1/clusters/main")).toEqual([2]);
+    expect(await woken("/v1/cluster")).toEqual([2]);
     expect(await woken("/metrics")).toEqual([2]);
     api.nodes.down.add("main/3");
-    expect(await woken("/v1/clusters/main")).toEqual([]);
+    expect(await woken("/v1/cluster")).toEqual([]);
   });
 
   test("is asleep once all that answer sleep", async () => {
     await api.send("PUT", "/v1/logs/a");
-    const asleep = async () => (await api.send("GET", "/v1/clusters/main")).json.asleep;
+    const asleep = async () => (await api.send("GET", "/v1/cluster")).json.asleep;
     api.nodes.asleep.add("main/1").add("main/2");
     expect(await asleep()).toBe(false);
     api.nodes.asleep.add("main/3");
@@ -419,19 +316,19 @@ describe("the status of a cluster", () => {
 
 describe("leadership", () => {
   const move = (body: string) =>
-    api.send("POST", "/v1/clusters/main/leader", { body, headers: { "Content-Type": "application/json" } });
+    api.send("POST", "/v1/cluster/leader", { body, headers: { "Content-Type": "application/json" } });
 
   test("goes to the member that is asked for, and appends follow it", async () => {
-    await put("main");
+    await api.bootstrap();
     expect(await move('{"node":3}')).toMatchObject({ status: 200, json: { leader: 3, term: 1 } });
-    expect((await api.send("GET", "/v1/clusters/main")).json.leader).toBe(3);
+    expect((await api.send("GET", "/v1/cluster")).json.leader).toBe(3);
   });
 
   test("stays where the member can't take it", async () => {
-    await put("main");
+    await api.bootstrap();
     api.nodes.down.add("main/2");
     expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
-    expect((await api.send("GET", "/v1/clusters/main")).json.leader).toBe(1);
+    expect((await api.send("GET", "/v1/cluster")).json.leader).toBe(1);
   });
 
   test.each([
@@ -440,18 +337,18 @@ describe("leadership", () => {
     ['{"node":0}', "invalid-body"],
     ['{"node":"2"}', "invalid-body"],
   ])("refuses the body %j", async (body, type) => {
-    await put("main");
+    await api.bootstrap();
     expect(await move(body)).toMatchObject(problem(400, type));
   });
 
   test("is not held up by a third member that hangs", async () => {
-    await put("main");
+    await api.bootstrap();
     api.nodes.hanging.add("main/2");
     expect(await move('{"node":3}')).toMatchObject({ status: 200, json: { leader: 3 } });
   });
 
   test("is asked for a few times only, each time when the leader has given the last one up", async () => {
-    await put("main");
+    await api.bootstrap();
     api.nodes.asked.length = 0;
     api.nodes.refusesTransfers = true;
     expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
@@ -468,7 +365,7 @@ describe("leadership", () => {
   });
 
   test("goes to no stranger", async () => {
-    await put("main");
+    await api.bootstrap();
     expect(await move('{"node":4}')).toMatchObject(problem(404, "node-not-found"));
   });
 });

@@ -5,7 +5,7 @@ import { Harness } from "../harness.ts";
 /** A new isolate of a cluster `main` with the groups 0, 4, 8 and c. */
 export async function fourGroups(): Promise<Harness> {
   const api = new Harness({ LOCAL: "on", GROUPS: "4" });
-  await api.send("PUT", "/v1/clusters/main");
+  await api.bootstrap();
   return api.sibling();
 }
 

@@ -46,7 +46,7 @@ test("`members move` replaces a region in all groups, and a second run does what
   const second = await program.run("members", "move", "weur", "eeur");
   expect(second).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Group \w: [^\n]*\n$/) });
   const members = ["wnam", "enam", "eeur"].map((region) => ({ region }));
-  expect((await api.send("GET", "/v1/clusters/main")).json.groups).toMatchObject(Array(4).fill({ members }));
+  expect((await api.send("GET", "/v1/cluster")).json.groups).toMatchObject(Array(4).fill({ members }));
 });
 
 test("`groups cancel` cancels a split only while it copies", async () => {

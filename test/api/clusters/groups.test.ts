@@ -3,7 +3,7 @@ import { ITEM_BYTES } from "../../../src/log/documents.ts";
 import { Harness, problem } from "../harness.ts";
 import { fourGroups, logIn, stop } from "./four-groups.ts";
 
-const cluster = "/v1/clusters/main";
+const cluster = "/v1/cluster";
 const ids = ["0", "4", "8", "c"];
 const idsIn = ({ json }: { readonly json: { readonly groups?: readonly { readonly id: string }[] } }) =>
   json.groups?.map(({ id }) => id);
@@ -34,7 +34,7 @@ describe("the status", () => {
 
   test("of one group has no word of groups, and asks each node once", async () => {
     const api = new Harness();
-    await api.send("PUT", cluster);
+    await api.bootstrap();
     const status = vi.spyOn(api.nodes, "status");
     for (const path of [cluster, `${cluster}?group=0`, "/metrics", "/readyz"])
       expect((await api.sibling().send("GET", path)).text).not.toContain("group");
@@ -47,7 +47,6 @@ describe("the status", () => {
       const api = await fourGroups();
       expect(idsIn(await configured(api, wrong).send("GET", cluster))).toEqual(ids);
       expect((await configured(api, wrong).send("GET", `${cluster}?group=c`)).json.group).toBe("c");
-      expect((await configured(api, wrong).send("GET", "/v1/clusters")).json.clusters[0].groups).toBe(4);
       expect(api.nodes.touched.size).toBe(12);
     },
   );
@@ -177,7 +176,7 @@ describe("a tenant", () => {
 
   test("with endless logs can't make a page of tenants pass the bound on calls", async () => {
     const api = new Harness({ LOCAL: "on", GROUPS: "16" });
-    await api.send("PUT", cluster);
+    await api.bootstrap();
     for (let at = 0; at < 20; at += 1) await limit(api, `t${at}`);
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = async (...asked) => {

@@ -1,20 +1,19 @@
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
 beforeEach(async () => {
   api = new Harness();
-  await api.send("PUT", "/v1/clusters/main");
+  await api.bootstrap();
 });
 
 const change = (body: unknown, isolate = api) =>
-  isolate.send("POST", "/v1/clusters/main/members", {
+  isolate.send("POST", "/v1/cluster/members", {
     body: typeof body === "string" ? body : JSON.stringify(body),
     headers: { "Content-Type": "application/json" },
   });
-const remove = (id: number | string, query = "") =>
-  api.send("DELETE", `/v1/clusters/main/members/${id}${query}`);
-const status = async (isolate = api) => (await isolate.send("GET", "/v1/clusters/main")).json;
+const remove = (id: number | string, query = "") => api.send("DELETE", `/v1/cluster/members/${id}${query}`);
+const status = async (isolate = api) => (await isolate.send("GET", "/v1/cluster")).json;
 const members = async (isolate = api): Promise<number[]> =>
   (await status(isolate)).members.map(({ id }: { id: number }) => id);
 
@@ -208,13 +207,13 @@ describe("a change that does not come about", () => {
     expect(await remove(1)).toMatchObject(problem(503, "members-silent"));
     expect(await members()).toEqual([1, 2, 3]);
   });
+});
 
-  test("is for a cluster that is there", async () => {
-    const body = { body: '{"add":[{"region":"oc"}]}', headers: { "Content-Type": "application/json" } };
-    expect(await api.send("POST", "/v1/clusters/one/members", body)).toMatchObject(
-      problem(404, "cluster-not-found"),
-    );
-  });
+test("a new node that loses its storage while it is set up becomes no member", async () => {
+  vi.spyOn(api.nodes, "start").mockResolvedValue(false);
+  const answer = await api.sendJson("POST", "/v1/cluster/members", { add: [{ region: "oc" }] });
+  expect(answer).toMatchObject(problem(503, "node-lost", { nodes: [4] }));
+  expect(await members()).toEqual([1, 2, 3]);
 });
 
 describe("a body that is refused:", () => {
@@ -255,7 +254,7 @@ describe("a body that is refused:", () => {
 
   test("one of another media type, or too large", async () => {
     const text = { body: "region: oc", headers: { "Content-Type": "text/plain" } };
-    const path = "/v1/clusters/main/members";
+    const path = "/v1/cluster/members";
     expect(await api.send("POST", path, text)).toMatchObject(problem(415, "unsupported-media-type"));
     expect(await change("x".repeat(4_097))).toMatchObject(problem(413, "too-large"));
   });

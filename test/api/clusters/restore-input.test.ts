@@ -71,7 +71,7 @@ test("no body of a restore makes a log that a node fails at", async () => {
       await api.send("PUT", "/v1/logs/a");
       for (const one of all) {
         const body = new Uint8Array(pack([{ kind: "restore", from: "file", ...one }]));
-        const { status } = await api.send("POST", "/v1/clusters/main/restore", { body });
+        const { status } = await api.send("POST", "/v1/cluster/restore", { body });
         expect(status).toBeLessThan(500);
         if (status === 204) done.add(one.step.kind);
       }

@@ -7,7 +7,7 @@ import { clusterOf } from "../../../src/routing/cluster.ts";
 import { Harness, problem } from "../harness.ts";
 import { report, stop } from "./four-groups.ts";
 
-const cluster = "/v1/clusters/main";
+const cluster = "/v1/cluster";
 const regions = ["oc", "apac", "eeur"];
 const origin = { group: "main", index: toIndex(1), members: [] };
 const nodesAt = (at: number) => clusterOf(groupNameAt("main", at), regions).members;
@@ -15,7 +15,7 @@ const nodesAt = (at: number) => clusterOf(groupNameAt("main", at), regions).memb
 /** A new isolate of `main`, from which group 8 has split off, and from that group c. Only group 8 knows of c. */
 async function afterSplits(isBorn = true): Promise<Harness> {
   const api = new Harness();
-  await api.send("PUT", cluster);
+  await api.bootstrap();
   for (const node of [0x8000, 0xc000].flatMap(nodesAt)) {
     await api.nodes.prepare(node, { ...bootstrapIdentity(node.cluster, node.id, regions), origin });
     if (isBorn || node.cluster === "main~8") await api.nodes.start(node);
@@ -75,7 +75,7 @@ test("the moment before a group's birth is no outage, but a group that stays unb
 test("nothing starts empty nodes in a group that was split off and has lost its storage", async () => {
   const api = await afterSplits();
   for (const id of [1, 2, 3]) api.nodes.loseStorage(`main~c/${id}`);
-  expect((await api.send("PUT", cluster)).status).toBe(200);
+  await api.bootstrap();
   const added = await api.sendJson("POST", `${cluster}/members?group=c`, { add: [{ region: "oc" }] });
   expect(added.status).toBe(503);
   await bootstrap(api.nodes, clusterOf("main~c", regions), 1_000);
@@ -99,13 +99,4 @@ test("the status and the metrics say why an overloaded group does not split", as
   expect((await api.send("GET", "/metrics")).text).toContain(
     'timberline_group_overloaded{cluster="main",group="c",mark="load",reason="uneven"} 1\n',
   );
-});
-
-test("the list of clusters tells their first groups, and asks only for the catalogue", async () => {
-  const api = await afterSplits();
-  await api.sendJson("PUT", "/v1/clusters/eu", { groups: 16 });
-  api.nodes.touched.clear();
-  const { clusters } = (await api.sibling().send("GET", "/v1/clusters")).json;
-  expect(clusters.map(({ groups }: { groups?: number }) => groups)).toEqual([undefined, 16]);
-  expect([...api.nodes.touched.keys()]).toEqual(["main/1"]);
 });

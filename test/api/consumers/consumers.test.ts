@@ -232,13 +232,3 @@ describe("the list of consumers", () => {
     expect(await names()).toEqual({ names: [], cursor: null });
   });
 });
-
-test("consumers live in the log's cluster", async () => {
-  await api.send("PUT", "/v1/clusters/other");
-  await api.send("PUT", "/v1/clusters/other/logs/a");
-  const url = "/v1/clusters/other/logs/a/consumers";
-  expect((await api.sendJson("PUT", `${url}/c`, { position: 0 })).status).toBe(200);
-  expect((await api.send("GET", url)).json.consumers).toMatchObject([{ name: "c" }]);
-  expect(await get()).toMatchObject(missing);
-  expect((await api.send("DELETE", `${url}/c`)).status).toBe(204);
-});

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { TENANTS_LOG } from "../../../src/log/limits.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { Harness, problem } from "../harness.ts";
 
@@ -78,21 +79,6 @@ describe("a log", () => {
     }
     expect((await api.send("HEAD", "/v1/logs/a")).status).toBe(404);
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201, json: { tail: 1 } });
-  });
-
-  test("in another cluster is another log", async () => {
-    await api.send("PUT", "/v1/clusters/other");
-    await api.send("PUT", "/v1/clusters/other/logs/a");
-    expect(await api.send("GET", "/v1/logs/a")).toMatchObject(problem(404, "log-not-found"));
-    const body = '{"records":[{"data":"x"}]}';
-    const headers = { "Content-Type": "application/json" };
-    const path = "/v1/clusters/other/logs/a/records";
-    expect(await api.send("POST", path, { body, headers })).toMatchObject({ status: 200 });
-    expect((await api.send("GET", path)).json.records).toHaveLength(1);
-    expect((await api.send("GET", "/v1/clusters/other/logs")).json.logs).toMatchObject([{ name: "a" }]);
-    expect(await api.send("DELETE", "/v1/clusters/other/logs/a")).toMatchObject({ status: 204 });
-    expect((await api.send("PUT", "/v1/clusters/main/logs/b")).status).toBe(201);
-    expect((await api.send("GET", "/v1/logs/b")).status).toBe(200);
   });
 });
 
@@ -261,7 +247,8 @@ describe("the list of logs", () => {
   });
 
   test("leaves the reserved one out", async () => {
-    await api.send("PUT", "/v1/clusters/other");
+    await api.bootstrap();
+    await api.command(createCommand(TENANTS_LOG));
     for (const name of ["A", "a"]) await api.send("PUT", `/v1/logs/${name}`);
     expect((await names("")).names).toEqual(["A", "a"]);
     const all = await names("limit=2");

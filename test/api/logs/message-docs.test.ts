@@ -28,11 +28,9 @@ test.each([
 });
 
 test("refers to the messages where a WebSocket is opened", () => {
-  for (const base of ["/v1", "/v1/clusters/{cluster}"]) {
-    const { get: session } = document.paths[`${base}/sessions`];
-    const { get: tail } = document.paths[`${base}/logs/{log}/records`];
-    for (const text of [session.description, tail.responses[101].description])
-      for (const name of ["SessionClientMessage", "SessionServerMessage"])
-        expect(text).toContain(`#/components/schemas/${name}`);
-  }
+  const { get: session } = document.paths["/v1/sessions"];
+  const { get: tail } = document.paths["/v1/logs/{log}/records"];
+  for (const text of [session.description, tail.responses[101].description])
+    for (const name of ["SessionClientMessage", "SessionServerMessage"])
+      expect(text).toContain(`#/components/schemas/${name}`);
 });

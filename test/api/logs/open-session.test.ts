@@ -6,7 +6,7 @@ import { Harness, problem, withLog } from "../harness.ts";
 
 const secret = "a secret of a good length, for tests";
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
-const everything = { actions: ["read", "append", "admin"], prefix: "", cluster: null, expiresAt: null };
+const everything = { actions: ["read", "append", "admin"], prefix: "", expiresAt: null };
 
 let api: Harness;
 beforeEach(async () => {
@@ -37,7 +37,7 @@ describe("a session", () => {
 
   test("may name a log that it is for, which need not exist", async () => {
     expect((await open("/v1/sessions?log=new%2Forders~eu")).status).toBe(101);
-    for (const name of ["", "_clusters", "a%20b"])
+    for (const name of ["", "_tenants", "a%20b"])
       expect(await refused(`/v1/sessions?log=${name}`)).toMatchObject(problem(400, "invalid-request"));
   });
 
@@ -47,10 +47,9 @@ describe("a session", () => {
     expect(answer.headers.get("Upgrade")).toBe("websocket");
   });
 
-  test("makes `main` where it is used first, and finds no cluster that is not there", async () => {
+  test("makes the cluster where it is used first", async () => {
     api = new Harness();
     expect((await open("/v1/sessions")).status).toBe(101);
-    expect(await refused("/v1/clusters/other/sessions")).toMatchObject(problem(404, "cluster-not-found"));
   });
 
   test("goes to the nearest node that takes it", async () => {
@@ -100,7 +99,6 @@ describe("a socket is opened", () => {
     const grant = {
       actions: ["read"],
       prefix: "a",
-      cluster: "main",
       expiresAt: (exp + CLOCK_TOLERANCE_S) * 1_000,
     };
     expect(api.nodes.sockets).toMatchObject([{ opening: { grant } }]);
@@ -110,7 +108,6 @@ describe("a socket is opened", () => {
     expect(await refused("/v1/sessions")).toMatchObject(problem(401, "unauthorized"));
     for (const claims of [
       { actions: ["admin"], prefix: "" },
-      { actions: ["read"], prefix: "", cluster: "other" },
       { actions: ["read"], prefix: "a".repeat(256) },
     ])
       expect(await refused("/v1/sessions", await bearer(claims))).toMatchObject(problem(403, "forbidden"));

@@ -151,16 +151,3 @@ test("an event stream ends after a few renewals, because each is a write", async
   expect(api.nodes.asked.length).toBeLessThan(15);
   await response.text();
 });
-
-test("an event stream of another cluster renews its log in that cluster", async () => {
-  await api.send("PUT", "/v1/clusters/eu");
-  await api.sendJson("PUT", "/v1/clusters/eu/logs/a", { ttl_s: 100 });
-  vi.useFakeTimers();
-  const headers = { Accept: "text/event-stream" };
-  const response = await api.request("GET", "/v1/clusters/eu/logs/a/records", { headers });
-  api.nodes.asked.length = 0;
-  await vi.advanceTimersByTimeAsync(5_000_000);
-  vi.useRealTimers();
-  expect(new Set(api.nodes.asked.map(({ group }) => group))).toEqual(new Set(["eu"]));
-  await response.text();
-});

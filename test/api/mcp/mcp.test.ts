@@ -124,7 +124,6 @@ describe("a token", () => {
     expect(await call("follow_log", { log: "other" }, reader)).toMatchObject(forbidden);
     expect(await call("list_logs", { prefix: "o" }, reader)).toMatchObject(forbidden);
     expect(await call("append_records", { log: "acme/a", ...append }, reader)).toMatchObject(forbidden);
-    expect(await call("read_log", { log: "acme/a" }, reader, "/mcp?cluster=second")).toMatchObject(forbidden);
   });
 
   test("of a tenant can't fill the memory with large calls that wait", async () => {
@@ -141,20 +140,7 @@ describe("a token", () => {
     expect(await follow()).toBe(200);
   });
 
-  test("for another cluster works there", async () => {
-    for (const path of ["", "/logs/b"])
-      await api.send("PUT", `/v1/clusters/second${path}`, { headers: admin });
-    const token = await bearerOf({ actions: ["read"], prefix: "", cluster: "second" });
-    expect(await call("list_logs", {}, token, "/mcp?cluster=second")).toMatchObject({
-      logs: [{ name: "b" }],
-    });
-    expect(await call("list_logs", {}, token)).toMatchObject({ type: "/problems/forbidden" });
-    expect(await api.sendJson("POST", "/mcp?cluster=..", rpc("ping"), token)).toMatchObject(
-      problem(400, "invalid-request"),
-    );
-  });
-
-  test.each(["acme/../other", "..", "acme/a/close?", "acme/a#", "acme%2Fa", "acme/a\\..", "_clusters", ""])(
+  test.each(["acme/../other", "..", "acme/a/close?", "acme/a#", "acme%2Fa", "acme/a\\..", "_tenants", ""])(
     "reaches no other route by the name %j",
     async (log) => {
       const refused = { isError: true, type: "/problems/invalid-body", errors: [{ name: "log" }] };

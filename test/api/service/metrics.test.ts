@@ -81,13 +81,12 @@ describe("metrics", () => {
     expect(deliverers.touched).toEqual(new Map([["main", "weur"]]));
   });
 
-  test("are there of each cluster, and of none that is not", async () => {
-    await api.send("PUT", "/v1/clusters/one");
-    const { lines } = await metrics("/v1/clusters/one/metrics");
-    expect(lines.join("\n")).toContain('timberline_node_up{cluster="one",node="1",region="wnam"} 1');
-    expect(await api.send("GET", "/v1/clusters/two/metrics")).toMatchObject(
-      problem(404, "cluster-not-found"),
-    );
+  test("name the cluster, once it is bootstrapped", async () => {
+    api = api.deployed({ CLUSTER: "one" });
+    expect(await api.send("GET", "/metrics")).toMatchObject(problem(404, "cluster-not-found"));
+    await api.bootstrap();
+    const { text } = await api.send("GET", "/metrics");
+    expect(text).toContain('timberline_node_up{cluster="one",node="1",region="wnam"} 1');
     expect(await api.send("GET", "/metrics?x=1")).toMatchObject(problem(400, "invalid-request"));
   });
 });

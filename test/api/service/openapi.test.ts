@@ -93,22 +93,17 @@ describe("the OpenAPI document", () => {
     ];
     const others = [
       "get /metrics",
-      "get /v1/clusters/{cluster}/metrics",
-      "put /v1/clusters/{cluster}",
-      "get /v1/clusters/{cluster}",
-      "delete /v1/clusters/{cluster}",
-      "post /v1/clusters/{cluster}/undelete",
-      "get /v1/clusters/{cluster}/tenants",
-      "get /v1/clusters/{cluster}/tenants/{prefix}",
-      "put /v1/clusters/{cluster}/tenants/{prefix}/limits",
-      "post /v1/clusters/{cluster}/leader",
-      "post /v1/clusters/{cluster}/members",
-      "delete /v1/clusters/{cluster}/members/{id}",
-      "post /v1/clusters/{cluster}/groups/{group}/splits",
-      "delete /v1/clusters/{cluster}/groups/{group}/splits/{into}",
-      "get /v1/clusters/{cluster}/backup",
-      "post /v1/clusters/{cluster}/restore",
-      "get /v1/clusters",
+      "get /v1/cluster",
+      "get /v1/cluster/tenants",
+      "get /v1/cluster/tenants/{prefix}",
+      "put /v1/cluster/tenants/{prefix}/limits",
+      "post /v1/cluster/leader",
+      "post /v1/cluster/members",
+      "delete /v1/cluster/members/{id}",
+      "post /v1/cluster/groups/{group}/splits",
+      "delete /v1/cluster/groups/{group}/splits/{into}",
+      "get /v1/cluster/backup",
+      "post /v1/cluster/restore",
       "get /",
       "get /page/{file}",
       "get /healthz",
@@ -116,9 +111,12 @@ describe("the OpenAPI document", () => {
       "get /problems",
       "get /problems/{name}",
     ];
-    const inMain = [...logs, ...streams].map((route) => route.replace("/", "/v1/"));
-    const inCluster = [...logs, ...streams].map((route) => route.replace("/", "/v1/clusters/{cluster}/"));
-    expect(routes.toSorted()).toEqual([...inMain, ...inCluster, ...others].toSorted());
+    const ofLogs = [...logs, ...streams].map((route) => route.replace("/", "/v1/"));
+    expect(routes.toSorted()).toEqual([...ofLogs, ...others].toSorted());
+  });
+
+  test("has at most 55 operations", () => {
+    expect(operations().length).toBeLessThanOrEqual(55);
   });
 
   test("names each operation once, and its path's parameters", () => {

@@ -9,22 +9,6 @@ export interface TestedMutant extends Mutant {
 
 export const testedMutants: readonly TestedMutant[] = [
   {
-    name: "a node removes its alarm before its data",
-    file: "src/node/object/deletable.ts",
-    original: "await storage.deleteAll();",
-    fault: "await storage.deleteAlarm(); await storage.deleteAll();",
-    tests: "test/routing/deletion.test.ts",
-    named: "alarm",
-  },
-  {
-    name: "the deliverer removes its alarm before its data",
-    file: "src/streams/subscriptions/deliverer.ts",
-    original: "await this.ctx.storage.deleteAll();",
-    fault: "await this.ctx.storage.deleteAlarm(); await this.ctx.storage.deleteAll();",
-    tests: "test/workerd/subscriptions.test.ts",
-    named: "alarm",
-  },
-  {
     name: "split: the old leader calls no added member",
     file: "src/node/groups/splitter.ts",
     original: "of this.#toCall(split)",

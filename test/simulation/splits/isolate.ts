@@ -97,7 +97,7 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
     throw new Error("the Worker sets up a node");
   };
   return {
-    ...{ prepare: never, start: never, tellDeletion: never, socket: never, abort: never },
+    ...{ prepare: never, start: never, socket: never, abort: never },
     // This witness has missed all changes of members, so the Worker must find them without its help.
     witness: async () => ({ groups: world.plan.groups, lastId: 1 }),
     status: async ({ cluster, id }) =>

@@ -78,7 +78,7 @@ it.each([
   ["an empty segment", { ...webhook, pattern: "events//*" }],
   ["an empty pattern", { ...webhook, pattern: "" }],
   ["a reserved stream", { ...pull, streams: ["__ds/x"] }],
-  ["a log of the system", { ...pull, streams: ["_clusters"] }],
+  ["a log of the system", { ...pull, streams: ["_tenants"] }],
   ["a path with two dots", { ...pull, streams: ["a/../b"] }],
   ["a stream that is not a text", { ...pull, streams: [1] }],
   ["too many streams", { ...pull, streams: Array.from({ length: LINKS_MAX + 1 }, (_, i) => `s${i}`) }],

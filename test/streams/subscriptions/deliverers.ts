@@ -77,8 +77,8 @@ export class FakeDeliverers {
       now += ms;
     };
     const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep });
-    const env = { REGIONS: "wnam,enam,weur" } as Env;
-    return backingOf(api, cluster, () => ({ env, nodes, deadline: now + 10_000, beganAt: now, place: null }));
+    const env = { CLUSTER: cluster, REGIONS: "wnam,enam,weur" } as Env;
+    return backingOf(api, () => ({ env, nodes, deadline: now + 10_000, beganAt: now, place: null }));
   }
 }
 

@@ -40,7 +40,7 @@ beforeEach(async () => {
   };
   const own = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep });
   const begin = () => ({ env: vars as Env, nodes, deadline: now + 10_000, beganAt: null, place: null });
-  stage = new Stage(backingOf(own, "main", begin));
+  stage = new Stage(backingOf(own, begin));
   await stage.create(wakeStream);
 });
 

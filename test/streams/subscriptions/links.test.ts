@@ -31,7 +31,7 @@ describe("a stream that the pattern matches", () => {
     ["events/a", true],
     ["events", false],
     ["wake/pool", false],
-    ["_clusters", false],
+    ["_tenants", false],
   ])("%s: %s", (path, expected) => {
     expect(isMatched(pull, path)).toBe(expected);
     expect(isMatched({ ...pull, pattern: null }, path)).toBe(false);

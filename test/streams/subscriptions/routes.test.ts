@@ -98,11 +98,6 @@ describe("the control routes", () => {
     const none = await served().send("GET", "jwks.json");
     expect(none).toMatchObject({ status: 200, json: { keys: [] } });
     expect(none.headers.get("Cache-Control")).toBe("no-store");
-    // Nor does it tell strangers which clusters exist.
-    const elsewhere = await harness.send("GET", "/v1/clusters/none/stream/__ds/jwks.json");
-    expect([elsewhere.status, elsewhere.text, [...elsewhere.headers]]).toEqual([
-      ...[none.status, none.text, [...none.headers]],
-    ]);
     const { json } = await send("PUT", "subscriptions/keyed", hook);
     const jwks = await send("GET", "jwks.json");
     expect(jwks.headers.get("Content-Type")).toBe("application/jwk-set+json");
@@ -128,12 +123,17 @@ describe("the control routes", () => {
     }
     expect(all.nodes.asked).toHaveLength(asked);
     expect(objects.paths.filter((path) => path === "/keys")).toHaveLength(1);
-    // The list of clusters is looked at once, whatever names they try.
-    for (let i = 0; i < 5; i += 1) await all.send("GET", `/v1/clusters/c-${i}/stream/__ds/jwks.json`);
-    expect(all.nodes.asked.length - asked).toBeLessThanOrEqual(1);
     // A new key is known at once where it was made.
     await ask("PUT", "subscriptions/called", hook);
     expect((await ask("GET", "jwks.json")).json.keys).toHaveLength(1);
+  });
+
+  it("publish no key of the cluster that the Worker had before", async () => {
+    const { harness: all, send: ask } = served();
+    await ask("PUT", "subscriptions/called", hook);
+    expect((await ask("GET", "jwks.json")).json.keys).toHaveLength(1);
+    const after = await all.deployed({ CLUSTER: "second" }).send("GET", "/v1/stream/__ds/jwks.json");
+    expect(after.json).toEqual({ keys: [] });
   });
 
   it("revoke the keys, and then another one signs", async () => {
@@ -159,7 +159,7 @@ describe("the control routes", () => {
 
   it("find the same subscription below the cluster's own path", async () => {
     await send("PUT", "subscriptions/both", hook);
-    const { json } = await harness.send("GET", "/v1/clusters/main/stream/__ds/subscriptions/both");
+    const { json } = await harness.send("GET", "/v1/stream/__ds/subscriptions/both");
     expect(json).toMatchObject({ id: "both" });
   });
 
@@ -266,20 +266,18 @@ describe("a wrong request", () => {
 
   it("of a stranger to a worker's route gets one answer, whatever exists, and its body is not looked at", async () => {
     const { harness: all, deliverers: objects, ref, token } = await claimed();
-    await all.sendJson("PUT", "/v1/clusters/other", { regions: ["wnam"] });
     await all.send("PUT", "/v1/stream/__ds/subscriptions/hook", { body: JSON.stringify(hook) });
     const operations = objects.operations.length;
     const answers = new Set<string>();
-    for (const cluster of ["", "/clusters/other", "/clusters/none"])
-      for (const id of ["worked", "hook", "none"])
-        for (const action of ["ack", "callback", "release"])
-          for (const body of [JSON.stringify(ref), "{"])
-            for (const bearer of [undefined, "x", `${token}x`, ...(id === "worked" ? [] : [token])]) {
-              const path = `/v1${cluster}/stream/__ds/subscriptions/${id}/${action}`;
-              const headers: HeadersInit = bearer === undefined ? {} : { Authorization: `Bearer ${bearer}` };
-              const { status, text } = await all.send("POST", path, { headers, body });
-              answers.add(`${status} ${text}`);
-            }
+    for (const id of ["worked", "hook", "none"])
+      for (const action of ["ack", "callback", "release"])
+        for (const body of [JSON.stringify(ref), "{"])
+          for (const bearer of [undefined, "x", `${token}x`, ...(id === "worked" ? [] : [token])]) {
+            const path = `/v1/stream/__ds/subscriptions/${id}/${action}`;
+            const headers: HeadersInit = bearer === undefined ? {} : { Authorization: `Bearer ${bearer}` };
+            const { status, text } = await all.send("POST", path, { headers, body });
+            answers.add(`${status} ${text}`);
+          }
     expect([...answers]).toEqual([expect.stringMatching(/^401 .*TOKEN_INVALID/)]);
     expect(objects.operations).toHaveLength(operations);
   });
@@ -299,13 +297,6 @@ describe("a wrong request", () => {
   it("has written nothing, and reached no object", () => {
     expect(deliverers.touched.size).toBe(0);
     expect(harness.nodes.asked.filter(({ request }) => request.kind === "command")).toEqual([]);
-  });
-
-  it("for a cluster that does not exist reaches no object", async () => {
-    const path = "/v1/clusters/none/stream/__ds/subscriptions/x";
-    const put = await harness.send("PUT", path, { body: JSON.stringify(hook) });
-    expect(put).toMatchObject(refusal(404, "CLUSTER_NOT_FOUND"));
-    expect(deliverers.touched.size).toBe(0);
   });
 });
 

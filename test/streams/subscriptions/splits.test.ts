@@ -27,7 +27,7 @@ function newBacking(): Backing {
     beganAt: null,
     place: null,
   });
-  return backingOf(createApi(world), "main", begin);
+  return backingOf(createApi(world), begin);
 }
 
 beforeEach(async () => {

@@ -24,7 +24,7 @@ test("the largest possible subscription is written and read again", async () => 
     hasProgress: true,
     lease,
   };
-  const streamRoot = `https://${"h".repeat(255)}/v1/clusters/${"c".repeat(63)}/stream`;
+  const streamRoot = `https://${"h".repeat(255)}/v1/stream`;
   const subscription = subscriptionOf(configuration, { id: "i".repeat(255), links, wake, streamRoot });
   expect(await store.put(subscription.id, subscription, 0)).toBeGreaterThan(0);
   expect((await store.get(subscription.id))?.subscription).toEqual(subscription);

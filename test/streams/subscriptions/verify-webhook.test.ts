@@ -33,13 +33,12 @@ const body = JSON.stringify({
 let key: SigningKey;
 let published: unknown[];
 let requests: { readonly path: string; readonly token: string | null; readonly body: unknown }[];
-let cluster = 0;
+let server = 0;
 
-/** The options of a webhook and its client, whose server publishes the keys. Each test has another cluster, whose keys are not known yet. */
+/** The options of a webhook and its client, whose server publishes the keys. Each test has another server, whose keys are not known yet. */
 const options = () => ({
-  url: "https://log.test",
+  url: `https://log-${server}.test`,
   subscription: "mailer",
-  cluster: `test-${cluster}`,
   fetch: async (url: string, init: RequestInit) => {
     const token = new Headers(init.headers).get("Authorization");
     requests.push({ path: new URL(url).pathname, token, body: JSON.parse(String(init.body ?? null)) });
@@ -66,7 +65,7 @@ const refused = (why: string) => ({
 
 beforeEach(async () => {
   vi.useFakeTimers({ toFake: ["Date"], now });
-  cluster += 1;
+  server += 1;
   [published, requests] = [[], []];
   key = await publish();
 });
@@ -84,7 +83,7 @@ it("a genuine call gives the logs with news, and its wake is acknowledged with i
   await wake.ack([{ name: "mail/1", until: 4 }]);
   expect(await wake.done()).toBe(true);
   const acks = [{ stream: "mail/1", offset: "0000000000000004_0000000000000000" }];
-  const path = `/v1/clusters/test-${cluster}/stream/__ds/subscriptions/mailer/callback`;
+  const path = "/v1/stream/__ds/subscriptions/mailer/callback";
   expect(requests.slice(1)).toEqual([
     { path, token: "Bearer secret", body: { wake_id: "w1", generation: 3, acks } },
     { path, token: "Bearer secret", body: { wake_id: "w1", generation: 3, done: true } },
