@@ -20,42 +20,18 @@ import {
   type Seq,
   toSeq,
 } from "../log/types.ts";
+import { type FoundLog, type Span, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
 import { isLate, type Moment } from "./moment.ts";
-import { type End, type Head, type LogRow, logRowsOf, type Part, type WholeGroup } from "./parts.ts";
-
-/** A log as it is found in a backup. */
-export interface FoundLog {
-  /** The name of its group. Ids count in each group alone. A fork is in the group of its source. */
-  readonly group: string;
-  readonly id: LogId;
-  readonly name: string;
-  /** Set if a log of another group has taken its name. Then `name` is its second name. */
-  readonly isHidden?: true;
-  /** The newest state, even if it comes from after the moment. */
-  readonly state: LogState;
-  readonly deleted: boolean;
-  /** The next sequence number, at the moment. */
-  readonly tail: Seq;
-  /** The time of the log's last entry, at the moment. */
-  readonly timestamp: number;
-  /** Whether the log changed after the moment. */
-  readonly isCut: boolean;
-  /** The producer of the batch without records that closed the log. */
-  readonly closedBy: ProducerTuple | null;
-  /** The positions of consumers, by name. */
-  readonly consumers: ReadonlyMap<string, Seq>;
-  /** The index of the row that holds its snapshot; null: it has none. */
-  readonly snapshotRow: number | null;
-  /** The records that come from its archive, in order. */
-  readonly archived: readonly Span[];
-}
-
-/** Records of a log, `until` exclusive. */
-interface Span {
-  readonly from: number;
-  readonly until: number;
-}
+import {
+  type End,
+  type Head,
+  type LogRow,
+  type Loss,
+  logRowsOf,
+  type Part,
+  type WholeGroup,
+} from "./parts.ts";
 
 /** The contents of a backup at a moment, without the records. */
 export interface Contents {
@@ -68,6 +44,8 @@ export interface Contents {
   readonly subscriptions: ReadonlyMap<string, Uint8Array>;
   /** The newest stored limits of tenants. */
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
+  /** What a salvage could not read, with the name of the group. */
+  readonly losses: readonly (Loss & { readonly group: string })[];
 }
 
 /** The groups of a backup, by their names. */
@@ -83,6 +61,7 @@ export const lifeKey = (group: string, id: LogId): string => `${group} ${id}`;
 export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Promise<Contents> {
   const lives = new Map<string, Life>();
   const groups = new Map<string, WholeGroup>();
+  const losses: (Loss & { group: string })[] = [];
   let head: Head | null = null;
   for await (const part of parts) {
     if (part.kind === "head") head = part;
@@ -90,6 +69,7 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
     // The last file says which groups there are.
     if (part.kind === "head" && firstSlotOf(part.cluster) === 0) groups.clear();
     if (part.kind === "end") groups.set(head.cluster, { head, end: part });
+    if (part.kind === "loss") losses.push({ ...part, group: head.cluster });
     for (const row of logRowsOf(part)) {
       const key = lifeKey(head.cluster, row.log);
       const life = lives.get(key) ?? new Life(head.cluster, row.log);
@@ -125,7 +105,8 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
     return named.get(log.name) === life ? log : { ...log, name: secondNameOf(log), isHidden: true as const };
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
-  return { cluster, groups: [...groups.values()], logs: inOrder, subscriptions, limits };
+  const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
+  return { cluster, groups: [...groups.values()], logs: whole, subscriptions, limits, losses };
 }
 
 /**
@@ -167,6 +148,8 @@ class Life {
   #timestamp = 0;
   #closedBy: ProducerTuple | null = null;
   readonly #archived: { from: number; until: number }[] = [];
+  /** The last records that came in rows without a gap. */
+  #run: Span = { from: 0, until: 0 };
 
   constructor(group: string, id: LogId) {
     this.group = group;
@@ -208,7 +191,9 @@ class Life {
         this.#snapshots.push({ index, before: entry.value && decodeAppSnapshot(entry.value).before });
       return;
     }
-    this.#place(entry, late);
+    const until = this.#place(entry, late);
+    if (!late && batchOf(entry)?.records.length)
+      this.#run = { from: entry.start === this.#run.until ? this.#run.from : entry.start, until };
     if (entry.kind === "append") return;
     this.name = entry.name;
     this.#state = entry.state;
@@ -262,7 +247,22 @@ class Life {
     // If trimmed rows are gone, the log may seem to end before its snapshot.
     const last = this.#snapshots.findLast(({ before }) => (before ?? 0) <= tail);
     const snapshotRow = last === undefined || last.before === null ? null : last.index;
-    return { group, id, name, state, tail, timestamp: this.#timestamp, snapshotRow, ...facts, ...rest };
+    const denseFrom = [...this.#archived, this.#run].reduceRight<number>(
+      (first, span) => (span.until >= first ? Math.min(first, span.from) : first),
+      tail,
+    );
+    return {
+      group,
+      id,
+      name,
+      state,
+      tail,
+      timestamp: this.#timestamp,
+      snapshotRow,
+      denseFrom,
+      ...facts,
+      ...rest,
+    };
   }
 }
 

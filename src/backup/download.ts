@@ -6,8 +6,8 @@ import { groupIdAt } from "../log/slot.ts";
 import { BackupError, framesOf } from "./frames.ts";
 import { continues, decodePart, type Part, type Position, type WholeGroup } from "./parts.ts";
 
-/** How long an answer may be silent before it counts as cut off, ms. */
-const silenceMs = 30_000;
+/** How long an answer may be silent before it counts as cut off, ms. A salvage first waits for a leader, and then for silent nodes. */
+const silenceMs = { backup: 30_000, salvage: 60_000 };
 /** The most attempts in a row that bring nothing. */
 const attemptsMax = 10;
 
@@ -19,8 +19,10 @@ export interface Destination {
   append(payload: Uint8Array): Promise<void>;
 }
 
-/** Follows the progress of a download. */
-interface DownloadWatch {
+/** What to download, and who follows the progress. */
+interface DownloadOptions {
+  /** Read groups without a leader too, from a surviving node. */
+  readonly salvage?: boolean;
   /** `done` of about `total` entries are downloaded. Groups that have not begun are not counted. */
   onProgress?(done: number, total: number): void;
   /** Called when the answer broke off, before the cluster is asked again. */
@@ -41,16 +43,16 @@ interface Received {
 export async function download(
   connection: Connection,
   destination: Destination,
-  watch: DownloadWatch = {},
+  options: DownloadOptions = {},
 ): Promise<readonly WholeGroup[]> {
-  while (!destination.position.isWhole) await downloadGroup(connection, destination, watch);
+  while (!destination.position.isWhole) await downloadGroup(connection, destination, options);
   return destination.position.groups;
 }
 
 async function downloadGroup(
   connection: Connection,
   destination: Destination,
-  watch: DownloadWatch,
+  options: DownloadOptions,
 ): Promise<void> {
   const { position } = destination;
   const before = position.groups.reduce((sum, { end }) => sum + end.index, 0);
@@ -60,14 +62,14 @@ async function downloadGroup(
     const onLost = (error: unknown): void => {
       lost = error;
     };
-    const parts = received(connection, position, attempt > 1, onLost);
+    const parts = received(answered(connection, position, options), position, attempt > 1, onLost);
     for await (const { payload, part, total } of parts) {
       await destination.append(payload);
       position.pass(part);
       if (part.kind === "end") return;
-      watch.onProgress?.(before + position.after, before + Math.max(total, position.after));
+      options.onProgress?.(before + position.after, before + Math.max(total, position.after));
     }
-    if (attempt === 1 && lost !== undefined) await watch.onLost?.(lost);
+    if (attempt === 1 && lost !== undefined) await options.onLost?.(lost);
     if (position.after > after) attempt = 0;
     else if (attempt < attemptsMax) await pause(backoffMs(attempt));
     else if (lost instanceof TimberlineError) throw lost;
@@ -80,13 +82,13 @@ async function downloadGroup(
  * answered an earlier attempt.
  */
 async function* received(
-  connection: Connection,
+  parts: AsyncIterable<Received>,
   position: Position,
   isKnown: boolean,
   onLost: (error: unknown) => void,
 ): AsyncGenerator<Received, void, undefined> {
   try {
-    for await (const next of answered(connection, position)) {
+    for await (const next of parts) {
       const { part } = next;
       if (part.kind === "head" && position.head !== null && continues(part, position.head)) continue;
       if (!position.isNext(part) || (part.kind === "head" && !position.continuesEarlier(part)))
@@ -118,11 +120,15 @@ const isTemporary = (error: unknown): boolean =>
 async function* answered(
   connection: Connection,
   { after, slot }: Position,
+  { salvage = false }: DownloadOptions,
 ): AsyncGenerator<Received, void, undefined> {
   const lost = new AbortController();
-  const listen = () => setTimeout(() => lost.abort(), silenceMs);
+  const listen = () => setTimeout(() => lost.abort(), salvage ? silenceMs.salvage : silenceMs.backup);
   const path = "cluster/backup";
-  const call = { path, query: { after, group: slot === 0 ? undefined : groupIdAt(slot) } };
+  const call = {
+    path,
+    query: { after, group: slot === 0 ? undefined : groupIdAt(slot), salvage: salvage ? "true" : undefined },
+  };
   const request = connection.requestOf(call, await connection.token());
   let timer = listen();
   try {

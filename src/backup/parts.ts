@@ -17,22 +17,32 @@ const mark = "timberline-backup";
  * range of slots. Only logs in that range count: a split leaves rows of the other half in both groups. Each part is one frame.
  * Indexes, and so the ids of logs, count in each group alone.
  */
-export type Part = Head | Rows | Archived | End;
+export type Part = Head | Rows | Archived | Loss | End;
 
 export interface Head {
   readonly kind: "head";
   /** The name of the group. The first group has the name of its cluster. */
   readonly cluster: string;
   /**
-   * When the cluster was first backed up, ms since the epoch. It tells clusters of one name apart, and is the same in all groups.
-   * 0: the cluster was too full to store this time.
+   * When the group was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a salvage, or the group
+   * was too full to store this time.
    */
   readonly since: number;
+  /** Set in a salvage. */
+  readonly salvagedFrom?: SalvagedFrom;
 }
+
+/** Who gave the rows of a salvaged group: its members under a leader, no node at all, or one node whose log ended in `lastTerm`. */
+export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readonly lastTerm: number };
+
+const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number)[] =>
+  typeof from === "object" ? [from.node, from.lastTerm] : from === undefined ? [] : [from];
 
 /** Whether an answer with this head can continue the parts after an earlier head. */
 export const continues = (head: Head, earlier: Head): boolean =>
-  head.cluster === earlier.cluster && head.since === earlier.since;
+  head.cluster === earlier.cluster &&
+  head.since === earlier.since &&
+  String(fieldsOfSource(head)) === String(fieldsOfSource(earlier));
 
 /** All live rows in (after, upTo], and maybe some rows that later rows replace. */
 interface Rows {
@@ -46,6 +56,19 @@ interface Rows {
 interface Archived {
   readonly kind: "archived";
   readonly entries: readonly Entry[];
+}
+
+const lossCauses = ["damaged-row", "partial-snapshot", "lost-split"] as const;
+
+/**
+ * Something that a salvage could not read. `damaged-row`: the row at the index `at`, of this `log` if that is known.
+ * `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new group that begins at the slot `at`.
+ */
+export interface Loss {
+  readonly kind: "loss";
+  readonly cause: (typeof lossCauses)[number];
+  readonly at: number;
+  readonly log: string | null;
 }
 
 /** The end of a group. Its rows are the group as of `index`. `at` is the time of that state, ms since the epoch. */
@@ -70,11 +93,13 @@ export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
 function fieldsOf(part: Part): readonly unknown[] {
   switch (part.kind) {
     case "head":
-      return [mark, backupVersion, part.cluster, part.since];
+      return [mark, backupVersion, part.cluster, part.since, ...fieldsOfSource(part)];
     case "rows":
       return ["rows", part.after, part.upTo, part.entries.map(fromEntry)];
     case "archived":
       return ["archived", part.entries.map(fromEntry)];
+    case "loss":
+      return ["loss", part.cause, part.at, part.log];
     case "end":
       return ["end", part.index, part.at, part.slots.from, part.slots.until];
   }
@@ -121,15 +146,15 @@ export class Position {
   /** Whether a part can come next. */
   isNext(part: Part): boolean {
     if (this.head === null) return part.kind === "head" && !this.isWhole && this.#isNextGroup(part);
-    if (part.kind === "head" || part.kind === "archived") return part.kind === "archived";
+    if (part.kind !== "rows" && part.kind !== "end") return part.kind !== "head";
     if (part.kind === "end" && part.slots.from !== this.slot) return false;
     const mayBeginAnywhere = this.#earlier === null && this.upTo === null;
     return mayBeginAnywhere || this.after === (part.kind === "rows" ? part.after : part.index);
   }
 
   #isNextGroup(head: Head): boolean {
-    const { cluster, since } = this.groups[0]?.head ?? head;
-    return head.cluster === groupNameAt(clusterNameOf(cluster), this.slot) && head.since === since;
+    const { cluster } = this.groups[0]?.head ?? head;
+    return head.cluster === groupNameAt(clusterNameOf(cluster), this.slot);
   }
 
   /** Whether this head continues the present group of the earlier backup, if that has the group. */
@@ -191,6 +216,8 @@ export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
         return toRows(fields);
       case "archived":
         return { kind, entries: toList(fields[0]).map(toIntact) };
+      case "loss":
+        return toLoss(fields);
       case "end":
         return toEnd(fields);
       default:
@@ -203,10 +230,19 @@ export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   }
 }
 
-function toHead([version, cluster, since]: readonly unknown[]): Head {
+function toHead([version, cluster, since, from, lastTerm]: readonly unknown[]): Head {
   if (toNatural(version) > backupVersion)
     throw new BackupError("newer", "A newer version of Timberline wrote it: use that one.");
-  return { kind: "head", cluster: toText(cluster), since: toNatural(since) };
+  const head = { kind: "head", cluster: toText(cluster), since: toNatural(since) } as const;
+  if (from === undefined) return head;
+  if (from === "leader" || from === "nobody") return { ...head, salvagedFrom: from };
+  return { ...head, salvagedFrom: { node: toNatural(from), lastTerm: toNatural(lastTerm) } };
+}
+
+function toLoss([named, at, log]: readonly unknown[]): Loss {
+  const cause = lossCauses.find((one) => one === named);
+  if (cause === undefined) throw new CodecError("a loss has no known cause");
+  return { kind: "loss", cause, at: toNatural(at), log: log === null ? null : toText(log) };
 }
 
 function toRows([after, upTo, rows]: readonly unknown[]): Rows {

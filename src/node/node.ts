@@ -21,6 +21,7 @@ import { Member } from "./member.ts";
 import type { NodeOptions } from "./options.ts";
 import type { Replica } from "./reading/replica.ts";
 import type { MemberRequest } from "./requests/context.ts";
+import { salvagePart, salvageRows } from "./salvage.ts";
 
 /**
  * One node, which may not belong to a cluster yet. It is synchronous throughout; `Host` is the world around it.
@@ -125,7 +126,9 @@ export class Node {
       const voters = votersIn(this.#member.raft.state.configuration);
       return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
     }
-    if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
+    if (request.kind === "salvage") answer(salvageRows(this.#host.storage, request));
+    else if (request.kind === "salvage-part") salvagePart(this.#host, request, answer);
+    else if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
     else if (this.#founding === null) answer(noSuchCluster);
     else {

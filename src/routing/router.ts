@@ -64,6 +64,19 @@ export class Router {
       await this.#ask(call, cluster, { node, mayHandOn: false }, { kind: "read-index" }, timeoutMs);
   }
 
+  /** Asks exactly this node, once. The node is placed already. Throws the problem of its failure, or `no-leader` if it is silent. */
+  async toNode<R extends Request>(
+    call: Call,
+    cluster: Cluster,
+    id: NodeId,
+    request: R,
+  ): Promise<DoneAnswer<R>> {
+    const target = { node: { cluster: cluster.name, id, region: "" }, mayHandOn: false };
+    const answer = await this.#ask(call, cluster, target, request, call.deadline - this.#world.now());
+    if (answer.kind !== "failure") return answer;
+    throw failureProblem(answer === lost ? "not-leader" : answer.reason, cluster.name, answer.limit);
+  }
+
   /**
    * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`, `moved`, and
    * `node-not-found` for a transfer. Of several commands, one that fails has its failure among the answers.

@@ -3,7 +3,7 @@ import type { AppEnv } from "../http/env.ts";
 import type { Problem } from "../http/problem.ts";
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
 import type { Command, Settings } from "../log/types.ts";
-import { type Index, toIndex } from "../raft/types.ts";
+import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import type { ResultOf } from "../transport/answers.ts";
 import type {
   Description,
@@ -104,7 +104,7 @@ export function askGroup<Q extends Exclude<Query, LogQuery>>(
   { api, call, cluster }: Visit,
   query: Q,
   fresh: Freshness,
-): Promise<QueryAnswer<ResultOf<Q>>> {
+): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
   const request = requestOf(query, fresh);
   return api.router.query(call, cluster, () => request);
 }

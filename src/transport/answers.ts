@@ -25,6 +25,8 @@ const answerKinds = {
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
   found: ["found"],
+  salvage: ["salvaged"],
+  "salvage-part": ["salvaged-part"],
   query: ["result"],
 } as const satisfies Readonly<Record<Request["kind"], readonly Answer["kind"][]>>;
 

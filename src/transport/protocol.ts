@@ -9,6 +9,7 @@ import type { ChangeRefusal, MembersChange } from "../raft/membership.ts";
 import type { Asker } from "../raft/state.ts";
 import type { Entry, Index, NodeId } from "../raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
+import type { Salvaged, SalvagedPart, SalvagePartRequest, SalvageRequest } from "./salvage.ts";
 
 /**
  * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region of a
@@ -34,6 +35,8 @@ export type Request = Carried &
     | MembersRequest
     | SplitRequest
     | FoundRequest
+    | SalvageRequest
+    | SalvagePartRequest
     | QueryRequest
   );
 
@@ -244,6 +247,8 @@ export type Answer = Mapped &
     | MembersRefused
     | SplitAnswer
     | FoundAnswer
+    | Salvaged
+    | SalvagedPart
     | QueryAnswer
     | Failure
   );

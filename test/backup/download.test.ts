@@ -144,10 +144,18 @@ test("a backup does not go on with a group of another cluster", async () => {
     { type: "/problems/group-not-found", status: 404, detail: "" },
     { status: 404 },
   );
-  for (const second of [[{ ...head(2), cluster: "main~8" }], [head()], missing]) {
+  for (const second of [[{ ...head(), cluster: "other~8" }], [head()], missing]) {
     rmSync(join(directory, "file"), { force: true });
     await expect(download(clusterOf([half, second], []), await open())).rejects.toThrow("another backup");
   }
+});
+
+test("a file that ends with a whole group does not go on with another cluster of the same name", async () => {
+  const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
+  writeFileSync(join(directory, "file"), Buffer.concat(half.map(encodePart)));
+  const asked: string[] = [];
+  await expect(download(clusterOf([[head(2)]], asked), await open())).rejects.toThrow("another backup");
+  expect(asked).toEqual(["2"]);
 });
 
 test("a first backup goes on if its connection breaks", async () => {

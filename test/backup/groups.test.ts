@@ -207,7 +207,7 @@ describe("a backup of several groups", () => {
       const read = original.nodes.asked.filter(
         ({ request }) => request.kind === "query" && request.query.kind === "rows",
       );
-      expect(read).toHaveLength(4 - Math.floor(count / 3));
+      expect(read).toHaveLength(4 - Math.floor((count - 1) / 3));
     }
   });
 

@@ -75,7 +75,7 @@ it("one that goes on from another is read after that one alone", async () => {
   expect(await all(partsOf(inPieces([bytes]), new Position(earlier.groups)))).toHaveLength(3);
 });
 
-const headOf = (cluster: string, since = 1) => frame(pack(["timberline-backup", 1, cluster, since, 0]));
+const headOf = (cluster: string) => frame(pack(["timberline-backup", 1, cluster, 1]));
 const endOf = (from: number, until: number, index = 0) => frame(pack(["end", index, 5, from, until]));
 
 it("the end of a group has its moment and its slots", () => {
@@ -98,7 +98,6 @@ it("a backup is whole only with all groups of one cluster, in their order", asyn
     [low, middle, high, low],
     [low, middle.slice(1), high],
     [low, middle, [headOf("other~8"), ...high.slice(1)]],
-    [low, middle, [headOf("main~8", 2), ...high.slice(1)]],
     [low, [headOf("main~4"), ...high.slice(1)]],
     [low, [headOf("main~4"), endOf(0x4000, 0x2_0000)]],
   ])

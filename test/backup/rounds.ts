@@ -1,4 +1,4 @@
-import { BackupSource } from "../../src/api/clusters/backup.ts";
+import { BackupSource } from "../../src/api/clusters/backup-source.ts";
 import { restoreCommands } from "../../src/api/clusters/restore.ts";
 import { allLogs, type Contents, contentsOf, type Selection } from "../../src/backup/contents.ts";
 import { type Moment, theEnd } from "../../src/backup/moment.ts";
@@ -39,7 +39,7 @@ export async function backUp(
   const source = new BackupSource(() => ({ api, cluster }) as unknown as Visit);
   const first = await source.firstAfter(after);
   const parts: Uint8Array[] = [];
-  for await (const part of source.partsAfter(after, first, 1)) parts.push(part);
+  for await (const part of source.partsAfter(after, first, { since: 1 })) parts.push(part);
   return parts;
 }
 

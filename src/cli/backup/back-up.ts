@@ -2,21 +2,29 @@ import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { type Destination, download } from "../../backup/download.ts";
 import { BackupError, frame, framesOf } from "../../backup/frames.ts";
-import { decodePart, Position, type WholeGroup } from "../../backup/parts.ts";
+import { decodePart, type Part, Position, type WholeGroup } from "../../backup/parts.ts";
 import { TimberlineError } from "../../client/errors.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
-import { SLOTS } from "../../log/slot.ts";
 import { healthOf, lacksMajority } from "../../wording/health.ts";
 import { size } from "../../wording/text.ts";
 import { connect, glanceAt, type Target } from "../connect.ts";
-import { Failure } from "../failure.ts";
+import { Failure, misuse } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
 import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
 import { groupsIn, momentOf, timeOf } from "./parts-in.ts";
+import { type Report, reportOn } from "./salvage.ts";
 
-/** Backs up the cluster that the options name. `since` is an earlier backup: only what came after it is written. */
-export async function backUp(path: string, since: string | undefined): Promise<void> {
+export interface BackupOptions {
+  /** An earlier backup: only what came after it is written. */
+  readonly since?: string;
+  readonly salvage?: true;
+}
+
+/** Backs up the cluster that the global options name. */
+export async function backUp(path: string, { since, salvage }: BackupOptions): Promise<void> {
+  if (salvage && since !== undefined)
+    throw misuse("--salvage reads the whole cluster, so it takes no --since.");
   await assertDirectoryOf(path);
   if (since !== undefined) await assertLasting(since);
   const lockPath = `${path}.lock`;
@@ -25,7 +33,9 @@ export async function backUp(path: string, since: string | undefined): Promise<v
     throw new Failure(`Another backup writes ${path} now. Wait for it, or choose another name.`);
   try {
     if (existsSync(path)) throw new Failure(`${path} exists. Choose another name, or delete it.`);
-    await writeBackup(path, since === undefined ? [] : await groupsIn(since));
+    const earlier = since === undefined ? [] : await groupsIn(since);
+    const groups = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
+    await tell(path, groups, salvage && (await reportOn(path)));
   } finally {
     lock.close();
     // Remove the lock file only once the backup is complete: another process may have it open.
@@ -33,32 +43,62 @@ export async function backUp(path: string, since: string | undefined): Promise<v
   }
 }
 
-async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promise<void> {
+/** Downloads into a file, and closes it. */
+function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeGroup[]> {
   const { connection, target } = connect();
+  const onLost = async (error: unknown) => say(`${await reasonOf(error, target, salvage)} Trying again.`);
+  const fetchAll = (onProgress: Progress) => download(connection, file, { salvage, onProgress, onLost });
+  return withProgress("Backing up", fetchAll, "entries").finally(() => file.close());
+}
+
+const isOther = (error: unknown): boolean => error instanceof BackupError && error.fault === "other";
+
+async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promise<readonly WholeGroup[]> {
   const partial = `${path}.partial`;
   const file = await BackupFile.open(partial, earlier);
-  const onLost = async (error: unknown) => say(`${await reasonOf(error, target)} Trying again.`);
-  const fetchAll = (onProgress: Progress) => download(connection, file, { onProgress, onLost });
-  const groups = await resumable(() => withProgress("Backing up", fetchAll, "entries"))
-    .finally(() => file.close())
-    .catch(async (error: unknown) => {
-      const { isEmpty, head } = file.position;
-      if (isEmpty) await rm(partial, { force: true });
-      if (!(error instanceof BackupError && error.fault === "other")) throw error;
-      if (earlier.length > 0 && head === null) throw new Failure(otherCluster);
-      throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
-    });
+  const groups = await resumable(() => fill(file, false)).catch(async (error: unknown) => {
+    const { isEmpty, head } = file.position;
+    if (isEmpty) await rm(partial, { force: true });
+    if (!isOther(error)) throw error;
+    if (earlier.length > 0 && head === null) throw new Failure(otherCluster);
+    throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
+  });
   await rename(partial, path);
+  return groups;
+}
+
+/** How often a salvage begins, if the source of a group changes while it is read. */
+const salvagesMax = 3;
+
+/** A salvage never continues an earlier run, because its groups would lack all that came since. */
+async function writeSalvage(path: string): Promise<readonly WholeGroup[]> {
+  const partial = `${path}.salvaging`;
+  for (let attempt = 1; attempt <= salvagesMax; attempt += 1) {
+    await rm(partial, { force: true });
+    try {
+      const groups = await fill(await BackupFile.open(partial, []), true);
+      await rename(partial, path);
+      return groups;
+    } catch (error) {
+      if (!isOther(error)) throw error;
+      say("A group got another leader or survivor while it was read.");
+    }
+  }
+  throw new Failure("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
+}
+
+async function tell(path: string, groups: readonly WholeGroup[], report: Report | undefined): Promise<void> {
   const { size: bytes } = await stat(path);
   const cluster = groups[0]?.head.cluster;
-  const done = { file: path, cluster, ...momentOf(groups), bytes };
-  await answer(done, () => `${path} has ${cluster} as of ${timeOf(groups)} (${size(bytes)}).`);
+  const done = { file: path, cluster, ...momentOf(groups), bytes, ...report?.facts };
+  const text = `${path} has ${cluster} as of ${timeOf(groups)} (${size(bytes)}).`;
+  await answer(done, () => (report === undefined ? text : `${report.text}\n${text}`));
 }
 
 /** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
-async function reasonOf(error: unknown, target: Target): Promise<string> {
+async function reasonOf(error: unknown, target: Target, isSalvage: boolean): Promise<string> {
   const status = await glanceAt(target);
-  if (status !== null && lacksMajority(status)) return healthOf(status).text;
+  if (!isSalvage && status !== null && lacksMajority(status)) return healthOf(status).text;
   if (error instanceof TimberlineError) return error.problem.detail;
   return status?.members.some(({ archiveFailing }) => archiveFailing)
     ? "The backup needs the archive, and calls to it fail. The Worker's log says why."
@@ -98,16 +138,22 @@ export class BackupFile implements Destination {
   async #readWholeParts(path: string): Promise<number> {
     const { position } = this;
     let [length, read] = [0, 0];
+    let end: Part | null = null;
     try {
       for await (const payload of framesOf(createReadStream(path))) {
         const part = decodePart(payload, position.isEmpty);
-        // The last end is asked for again, so that the cluster confirms the backup.
-        if (!position.isNext(part) || (part.kind === "end" && part.slots.until === SLOTS)) break;
+        if (end !== null) {
+          position.pass(end);
+          length = read;
+        }
+        if (!position.isNext(part)) break;
         if (part.kind === "head" && !position.continuesEarlier(part)) throw new Failure(otherCluster);
-        position.pass(part);
+        // An end at the end of the file is asked for again, so that its group confirms that this is the same cluster.
+        end = part.kind === "end" ? part : null;
+        if (end === null) position.pass(part);
         read += frame(payload).length;
         // Archived parts belong to the rows that follow them. If those rows are missing, the server sends the parts again.
-        if (part.kind !== "archived") length = read;
+        if (part.kind === "head" || part.kind === "rows") length = read;
       }
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;

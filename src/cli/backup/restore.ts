@@ -1,11 +1,5 @@
-import {
-  allLogs,
-  type Contents,
-  contentsOf,
-  type FoundLog,
-  oneLog,
-  type Selection,
-} from "../../backup/contents.ts";
+import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../backup/contents.ts";
+import type { FoundLog } from "../../backup/found-logs.ts";
 import { type Moment, theEnd } from "../../backup/moment.ts";
 import { stepsOf } from "../../backup/replay.ts";
 import { isProblem, TimberlineError } from "../../client/errors.ts";
@@ -53,7 +47,7 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   const rest = log === undefined ? subscriptionsText(found, subscriptions) : "";
   const aged = keepAll ? "" : agedText(selection);
   const text = (): string =>
-    `${textOf(found, momentText(until, contents))}${hiddenText(selection)}${aged}${rest}`;
+    `${textOf(found, momentText(until, contents))}${hiddenText(selection)}${gapText(selection)}${aged}${rest}`;
   if (verify) return answer(found, () => `${files} is whole. ${text()}`);
   const client = connect();
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
@@ -120,6 +114,16 @@ function hiddenText({ targets }: Selection): string {
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
   if (hidden.length === 0) return "";
   return `\nThese logs get a second name, because another group had a log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
+}
+
+/** Names the logs of a salvage that lose the records before a gap. */
+function gapText({ targets }: Selection): string {
+  const cut = targets
+    .filter(({ log }) => log.hasGap)
+    .map(({ name, state }) => `${name} at ${state.earliest}`);
+  return cut.length === 0
+    ? ""
+    : `\nThese logs begin after records that the salvage lacks: ${cut.join(", ")}.`;
 }
 
 /** Names the logs that may lose records as soon as they are restored. */

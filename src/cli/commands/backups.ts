@@ -16,8 +16,12 @@ export const backup = command({
   takes: {
     file: argument("<file>", "a new file. After an interruption, the same command continues it"),
     since: option("--since <FILE>", "only what came after the backup in this file; `restore` needs both"),
+    salvage: option(
+      "--salvage",
+      "after a majority is lost: take what the surviving nodes hold, without a leader",
+    ),
   },
-  run: async ({ file, since }) => (await import("../backup/back-up.ts")).backUp(file, since),
+  run: async ({ file, ...options }) => (await import("../backup/back-up.ts")).backUp(file, options),
 });
 
 export const restore = command({

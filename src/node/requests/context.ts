@@ -11,6 +11,7 @@ import type {
   QueryRequest,
   Request,
 } from "../../transport/protocol.ts";
+import type { SalvagePartRequest, SalvageRequest } from "../../transport/salvage.ts";
 import type { Notifier } from "../chores/notifier.ts";
 import type { Placement } from "../chores/placement.ts";
 import type { StorageLimit } from "../chores/storage-limit.ts";
@@ -102,7 +103,7 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
 export type LeaderRequest = Exclude<MemberRequest, QueryRequest>;
 
 /** Requests for a node that takes part in its group. */
-export type MemberRequest = Exclude<Request, FoundRequest>;
+export type MemberRequest = Exclude<Request, FoundRequest | SalvageRequest | SalvagePartRequest>;
 
 /** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */
 const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {

@@ -1,0 +1,71 @@
+import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "../log/types.ts";
+
+/** A log as it is found in a backup. */
+export interface FoundLog {
+  /** The name of its group. Ids count in each group alone. A fork is in the group of its source. */
+  readonly group: string;
+  readonly id: LogId;
+  readonly name: string;
+  /** Set if a log of another group has taken its name. Then `name` is its second name. */
+  readonly isHidden?: true;
+  /** The newest state, even if it comes from after the moment. */
+  readonly state: LogState;
+  readonly deleted: boolean;
+  /** The next sequence number, at the moment. */
+  readonly tail: Seq;
+  /** The time of the log's last entry, at the moment. */
+  readonly timestamp: number;
+  /** Whether the log changed after the moment. */
+  readonly isCut: boolean;
+  /** The producer of the batch without records that closed the log. */
+  readonly closedBy: ProducerTuple | null;
+  /** The positions of consumers, by name. */
+  readonly consumers: ReadonlyMap<string, Seq>;
+  /** The index of the row that holds its snapshot; null: it has none. */
+  readonly snapshotRow: number | null;
+  /** The records that come from its archive, in order. */
+  readonly archived: readonly Span[];
+  /** The backup has all its records from here to its tail. */
+  readonly denseFrom: number;
+  /** Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them. */
+  readonly hasGap?: true;
+}
+
+/** Records of a log, `until` exclusive. */
+export interface Span {
+  readonly from: number;
+  readonly until: number;
+}
+
+/**
+ * The logs of a salvage, each trimmed to the records after its last gap. A damaged row or a missing volume leaves a gap, and a log
+ * can't have one in its middle. The newest records stay, so that sequence numbers, producers and readers go on.
+ */
+export function withoutGaps(logs: readonly FoundLog[]): readonly FoundLog[] {
+  const byGroup = Map.groupBy(logs, ({ group }) => group);
+  return [...byGroup.values()].flatMap(inGroup);
+}
+
+function inGroup(found: readonly FoundLog[]): readonly FoundLog[] {
+  const logs = new Map(found.map((log) => [log.id, log]));
+  // A fork shows how far its source went, even if the source's last rows are missing.
+  for (const { log: id, until } of found.flatMap(({ state }) => state.fork?.lineage ?? [])) {
+    const source = logs.get(id);
+    if (source !== undefined && source.tail < until)
+      logs.set(id, { ...source, tail: until, denseFrom: until });
+  }
+  const gapEnd = (log: FoundLog | undefined): number => {
+    if (log === undefined) return Number.POSITIVE_INFINITY;
+    return log.denseFrom > log.state.start ? log.denseFrom : 0;
+  };
+  return Array.from(logs.values(), (log) => {
+    const { state } = log;
+    const inherited = (state.fork?.lineage ?? []).map(({ log: id, until }) =>
+      Math.min(gapEnd(logs.get(id)), until),
+    );
+    const earliest = toSeq(Math.max(gapEnd(log), ...inherited));
+    return log.deleted || earliest <= state.earliest
+      ? log
+      : { ...log, state: { ...state, earliest }, hasGap: true };
+  });
+}
