@@ -206,19 +206,20 @@ tests:
               summary: Group 0 of eu is over its mark of storage and does not split, so put new logs into the cluster of another Worker.
               runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
 
-  - name: a damaged row is not replaced
+  - name: a member is replaced
     interval: 1m
     input_series:
-      - { series: 'timberline_node_damaged_rows{cluster="main",node="1",region="weur"}', values: "0x5 1x5 0x5 2x20" }
+      - { series: 'timberline_replacements_total{cluster="main"}', values: "0x20 1x90" }
     alert_rule_test:
-      - { eval_time: 15m, alertname: TimberlineDamagedRows }
+      - { eval_time: 15m, alertname: TimberlineMemberReplaced }
       - eval_time: 30m
-        alertname: TimberlineDamagedRows
+        alertname: TimberlineMemberReplaced
         exp_alerts:
-          - exp_labels: { severity: warning, cluster: main, node: "1", region: weur }
+          - exp_labels: { severity: info, cluster: main }
             exp_annotations:
-              summary: Node 1 of main has 2 damaged rows that no other member has replaced.
-              runbook: docs/guides/incidents.md#damaged-entries
+              summary: The cluster main has replaced a damaged or empty node by itself, so look at the Worker's log if that happens often.
+              runbook: docs/guides/incidents.md#a-member-was-replaced
+      - { eval_time: 100m, alertname: TimberlineMemberReplaced }
 
   - name: the archive fails for longer than a moment
     interval: 1m

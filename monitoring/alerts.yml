@@ -147,17 +147,16 @@ groups:
           summary: The cluster {{ $labels.cluster }} can't use its archive, so old records can't be read and the nodes fill up.
           runbook: docs/guides/incidents.md#the-archive-fails
 
-      - alert: TimberlineDamagedRows
-        expr: timberline_node_damaged_rows > 0
-        for: 10m
-        labels: { severity: warning }
+      - alert: TimberlineMemberReplaced
+        expr: increase(timberline_replacements_total[1h]) > 0
+        labels: { severity: info }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} has {{ $value }} damaged rows that no other member has replaced.
-          runbook: docs/guides/incidents.md#damaged-entries
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} has replaced a damaged or empty node by itself, so look at the Worker's log if that happens often.
+          runbook: docs/guides/incidents.md#a-member-was-replaced
 
       - alert: TimberlineDamagedEntries
         expr: increase(timberline_node_corrupt_entries_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} received damaged entries and dropped them, so replace the leader that sent them if it happens again.
-          runbook: docs/guides/incidents.md#damaged-entries
+          runbook: docs/guides/incidents.md#a-member-was-replaced

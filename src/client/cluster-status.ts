@@ -96,8 +96,11 @@ export interface ClusterMember {
   readonly region: string;
   /** `learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete. */
   readonly part: "voter" | "learner" | "outgoing";
-  /** `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it. */
-  readonly state: "started" | "prepared" | "absent" | "unreachable";
+  /**
+   * `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it.
+   * `damaged`: it has found a bad checksum, and takes no part. The leader replaces an `absent` or `damaged` member.
+   */
+  readonly state: "started" | "prepared" | "absent" | "damaged" | "unreachable";
   /** Why it is `unreachable`, with the platform's message. */
   readonly error?: string | undefined;
   /** Its role in Raft. */
@@ -136,8 +139,8 @@ export interface ClusterMember {
   readonly storageDeadBytes?: number | undefined;
   /** Whether the platform has no more room for it, even below its limit. */
   readonly storageExhausted?: boolean | undefined;
-  /** Damaged rows in its database that are not repaired yet. */
-  readonly damagedRows?: number | undefined;
+  /** Why it is `damaged`. */
+  readonly damage?: string | undefined;
   /** Entries that arrived damaged and were dropped, since its object started. */
   readonly corruptEntries?: number | undefined;
   /** Whether one of its calls to the archive failed within the last minute. */
@@ -174,6 +177,22 @@ export interface ClusterConfiguration {
   readonly leaving: readonly number[];
   /** How many voters may fail while the others continue to serve. */
   readonly faultTolerance: number;
+  /** Only if a leader has ever replaced a member by itself: the last such replacement. */
+  readonly lastReplacement?: MemberReplacement | undefined;
+}
+
+/** A member that was damaged or had lost its storage, and the node that the leader has put in its place. */
+export interface MemberReplacement {
+  /** The faulty member. */
+  readonly node: number;
+  /** What that member said. */
+  readonly fault: "damaged" | "storage-lost";
+  /** The new node, in the same region. */
+  readonly by: number;
+  /** After `failed`, the leader tries again. */
+  readonly state: "running" | "done" | "failed";
+  /** When it began, ms since the epoch. */
+  readonly at: number;
 }
 
 /** A limit that the Cloudflare account has reached. */

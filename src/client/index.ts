@@ -22,6 +22,7 @@ export type {
   GroupOverload,
   GroupSplit,
   GroupSummary,
+  MemberReplacement,
   Region,
 } from "./cluster-status.ts";
 export type { LogRecord, RecordInput, Snapshot, SnapshotInput } from "./codec.ts";

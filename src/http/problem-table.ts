@@ -320,9 +320,9 @@ export const problemTable = {
   },
   unreadable: {
     status: 503,
-    title: "No reachable node has an undamaged copy",
+    title: "No reachable node can read the records",
     description:
-      "The copies of these records on the asked nodes are damaged: their checksums are wrong. Copies on other nodes may be intact. Try again, and see the Worker's logs, which name the log and the records.",
+      "The asked nodes can't find these records in their rows. Other nodes may have them. Try again, and see the Worker's logs, which name the log and the records.",
     retryAfterS: 1,
   },
   "archive-unavailable": {

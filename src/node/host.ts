@@ -2,7 +2,7 @@ import type { Message } from "../raft/messages.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { RaftTrace } from "../raft/trace.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { Intact, Storage } from "../storage/contract.ts";
+import type { Storage } from "../storage/contract.ts";
 import type { Ballast } from "../storage/database.ts";
 import type { Answer, NodeAddress, Request } from "../transport/protocol.ts";
 import type { Splits } from "./groups/splits.ts";
@@ -26,8 +26,10 @@ export interface Host {
   send(to: NodeId, messages: readonly Message[]): void;
   /** Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer in time. */
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
-  /** As `forward`, for a node of another group. That node may hand the request on to its leader. */
+  /** As `forward`, for a node that is no peer. That node may hand the request on to its leader. */
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
+  /** Tells the witness of this node's group of a new node (decision 3). Nothing waits for that, and it may get lost. */
+  witness(id: NodeId): void;
   /**
    * Tells the deliverer of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is
    * called once: true if the deliverer will certainly look at them, false if that is not known.
@@ -50,8 +52,6 @@ export interface NodeParts {
   /** Unlike the host's storage, this one also shows the entries that the current cycle has not written yet. */
   readonly storage: Storage;
   readonly splits: Splits;
-  /** Every read that decodes a row runs in this. A chore then skips the damaged log, and goes on with the others. */
-  readonly intact: Intact;
   /** Runs an input in the next cycle. */
   readonly enter: (input: () => void) => void;
   /** Milliseconds on the clock of `raft`. */

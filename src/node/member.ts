@@ -8,7 +8,7 @@ import { Raft } from "../raft/raft.ts";
 import { mayTrail, type Persist } from "../raft/ready.ts";
 import type { NodeId } from "../raft/types.ts";
 import { lowered, softInvariants } from "../soft-invariant.ts";
-import type { Boot, Intact, Write } from "../storage/contract.ts";
+import type { Boot, Write } from "../storage/contract.ts";
 import { WriteBehind } from "../storage/write-behind.ts";
 import { costMs, Pace } from "../transport/pace.ts";
 import type { Answer, Request } from "../transport/protocol.ts";
@@ -22,6 +22,7 @@ import { Compaction } from "./chores/compaction.ts";
 import { type Notes, parseNotes } from "./chores/notes.ts";
 import { Notifier } from "./chores/notifier.ts";
 import { Placement, rankIn } from "./chores/placement.ts";
+import { Replacer } from "./chores/replacer.ts";
 import { Scrubber } from "./chores/scrubber.ts";
 import { StorageLimit } from "./chores/storage-limit.ts";
 import { Sweeper } from "./chores/sweeper.ts";
@@ -79,6 +80,7 @@ export class Member {
   /** The workers on the archive. Empty if there is no archive. */
   readonly #archiving: readonly [Archiver, Reclaimer] | readonly [];
   readonly #scrubber: Scrubber;
+  readonly #replacer: Replacer;
   readonly #notifier: Notifier;
   readonly #briefWake: BriefWake;
   #inputs: Input[] = [];
@@ -106,26 +108,26 @@ export class Member {
     const { id, region, configuration, configurationIndex } = boot.identity;
     const ranked = { ...options, ...rankIn(options.leaderRegions, region) };
     const random = (): number => host.random();
-    const intact: Intact = (read) => this.#scrubber.intact(read);
-    this.#log = new RecentEntries(storage, intact);
+    this.#log = new RecentEntries(storage);
     const base = { configuration, index: configurationIndex };
     const stored = { hardState, sleepMark, lastIndex, lastTerm, snapshot };
     const { trace } = host;
     const init = { id, options: ranked, base, log: this.#log, random, trace, ...stored };
     this.raft = new Raft(init, this.#clock.now());
     const { raft } = this;
-    this.splits = new Splits(boot.identity, raft, storage, intact);
+    this.splits = new Splits(boot.identity, raft, storage);
     const node: NodeParts = {
       host,
       raft,
       storage,
       splits: this.splits,
-      intact,
       enter: (input) => this.#enter(input),
       now: () => this.now(),
     };
     this.placement = new Placement(raft, options, this.now());
     this.#scrubber = new Scrubber(node, options.heartbeatMs);
+    const write = (): void => this.#take(null);
+    this.#replacer = new Replacer({ ...node, identity: boot.identity, write });
     const pace = this.#openPace(options);
     this.replica = new Replica(node, new PartCache(host.archive, pace), pace);
     const notes = parseNotes(boot.notes);
@@ -157,7 +159,7 @@ export class Member {
       logs: this.#logs,
       quotas: new Quotas(node, this.#logs, pace, notes),
       joining: [],
-      write: () => this.#take(null),
+      write,
     };
     this.readers = new Readers({ ...this.#parts, load: this.#load }, options.electionTimeoutMs);
   }
@@ -186,8 +188,6 @@ export class Member {
       storageLimitBytes: this.#storageLimit.mark,
       storageIsFull: this.#storageLimit.isFull,
       storageIsExhausted: this.#storageLimit.isExhausted,
-      damagedRows: this.#scrubber.damaged || Number(this.splits.isDamaged),
-      repairedRows: this.#scrubber.repaired,
       brokenInvariants: softInvariants.broken,
     };
   }
@@ -304,8 +304,7 @@ export class Member {
   /** Does the chores: at each alarm, and at a leader once more before its cluster sleeps. */
   #doChores(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
-    // The other chores would take all logs for those of another group.
-    if (this.splits.isDamaged) return;
+    this.#replacer.review();
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
     for (const worker of this.#archiving) worker.review();
     if (this.growth.review() && typeof this.splitter.plan() === "string") this.growth.refused();
@@ -344,9 +343,8 @@ export class Member {
     // A leader without peers is due when it may sleep. While its work keeps it awake, that time stays in the past.
     const isOverdue = this.#isKeptAwake && role.name === "leader" && role.peers.size === 0;
     const dueAt = isOverdue ? this.now() + options.heartbeatMs : this.raft.wakeAt();
-    // No sweep runs while a step is damaged, so its time would stay in the past too.
-    const sweepAt = this.splits.isDamaged ? null : this.#sweeper.reviewAt;
-    for (const at of [dueAt, sweepAt]) if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
+    for (const at of [dueAt, this.#sweeper.reviewAt])
+      if (at !== null) this.#host.wakeAt(this.#clock.toWall(at));
   }
 
   #enter(input: Input): void {

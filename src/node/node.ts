@@ -12,9 +12,17 @@ import { newestFormat } from "../raft/format.ts";
 import type { Message } from "../raft/messages.ts";
 import { committedConfiguration, lowestConfigurationIndex } from "../raft/state.ts";
 import type { Index, NodeId } from "../raft/types.ts";
-import type { Boot } from "../storage/contract.ts";
-import type { Answer, FoundAnswer, FoundRequest, Request } from "../transport/protocol.ts";
+import { type Boot, isFault } from "../storage/contract.ts";
+import type {
+  Answer,
+  FoundAnswer,
+  FoundRequest,
+  JoinAnswer,
+  JoinRequest,
+  Request,
+} from "../transport/protocol.ts";
 import type { MemberMeasures, PeerStatus, Status } from "../transport/status.ts";
+import { Damaged, faultyAnswers } from "./damaged.ts";
 import { Founding } from "./groups/founding.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
@@ -27,7 +35,7 @@ import { salvagePart, salvageRows } from "./salvage.ts";
  * One node, which may not belong to a cluster yet. It is synchronous throughout; `Host` is the world around it.
  *
  * After an exception from any method, or from a callback that the host was given, memory and disk may differ. The host must
- * then drop this object, and make a new one from storage.
+ * then call `noteDamage`, drop this object, and make a new one from storage.
  */
 export class Node {
   readonly #host: Host;
@@ -36,11 +44,32 @@ export class Node {
   #member: Member | null = null;
   /** Set for a node of a group that is split off, until it is born. */
   #founding: Founding | null = null;
+  #damaged: Damaged | null = null;
+  /** See `JoinRequest`. */
+  #nonce: string | undefined;
 
   constructor(host: Host, options: NodeOptions) {
     this.#host = host;
     this.#options = options;
-    this.#load();
+    try {
+      this.#load();
+    } catch (error) {
+      if (!this.noteDamage(error)) throw error;
+    }
+  }
+
+  /**
+   * If an exception is about a bad checksum, stores that fact: the node takes no further part (decision 30). Returns whether it did.
+   * The host should then let that write become durable before it drops this object.
+   */
+  noteDamage(error: unknown): boolean {
+    if (!isFault(error, "damaged")) return false;
+    console.error(`this node takes no further part, and will be replaced: ${error.message}`);
+    this.#member = null;
+    this.#founding = null;
+    this.#damaged = Damaged.after(this.#host, error.message);
+    this.#boot = this.#damaged.boot;
+    return true;
   }
 
   #load(): void {
@@ -49,7 +78,8 @@ export class Node {
     const origin = boot?.identity.origin;
     this.#boot = boot;
     this.#founding = null;
-    if (boot?.phase === "started") this.#member = new Member(this.#host, this.#options, boot);
+    if (boot?.damage !== undefined) this.#damaged = new Damaged(this.#host, boot);
+    else if (boot?.phase === "started") this.#member = new Member(this.#host, this.#options, boot);
     else if (boot && origin)
       this.#founding = new Founding(this.#host, this.#options, boot, origin, () => this.#load());
   }
@@ -61,7 +91,9 @@ export class Node {
 
   /** The members, as far as this node knows; null for a node that belongs to no cluster. */
   get configuration(): Configuration | null {
-    return this.#member?.raft.state.configuration ?? this.#boot?.identity.configuration ?? null;
+    return (
+      this.#member?.raft.state.configuration ?? (this.#damaged?.known ?? this.identity)?.configuration ?? null
+    );
   }
 
   /**
@@ -71,23 +103,25 @@ export class Node {
    */
   membersAfter(knownIndex: Index): Members | null {
     const state = this.#member?.raft.state;
-    if (state === undefined) return null;
-    const configurationIndex = lowestConfigurationIndex(state);
+    const known = state ?? this.#damaged?.known;
+    if (!known) return null;
+    const configurationIndex = state ? lowestConfigurationIndex(state) : known.configurationIndex;
     if (configurationIndex <= knownIndex) return null;
-    return { members: votersIn(state.configuration), configurationIndex };
+    return { members: votersIn(known.configuration), configurationIndex };
   }
 
-  /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another identity already. */
+  /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another one, or is damaged. */
   prepare(identity: Identity): boolean {
+    if (this.#damaged !== null) return false;
     if (this.#boot !== null) return isSameIdentity(this.#boot.identity, identity);
     this.#host.storage.prepare(identity);
     this.#load();
     return true;
   }
 
-  /** Lets the node take part from now on. Idempotent. False: it was never prepared, or it must be born (`Founding`). */
+  /** Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be born (`Founding`). */
   start(): boolean {
-    if (this.#boot === null || this.#founding !== null) return false;
+    if (this.#boot === null || this.#founding !== null || this.#damaged !== null) return false;
     if (this.#member !== null) return true;
     this.#host.storage.start();
     this.#boot = { ...this.#boot, phase: "started" };
@@ -101,7 +135,11 @@ export class Node {
    * starts now, because the messages show that its cluster has started. At a node of a new group they wait for its birth.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
-    const deliver = (): void => (this.#member === null ? reply([]) : this.#member.receive(messages, reply));
+    const deliver = (): void => {
+      if (this.#member !== null) this.#member.receive(messages, reply);
+      else if (this.#founding?.state === "pulling") reply([]);
+      else reply(faultyAnswers(messages, this.#damaged === null ? "storage-lost" : "damaged"));
+    };
     this.start();
     if (this.#founding === null) deliver();
     else this.#founding.wait(this.#options.electionTimeoutMs / 2, deliver);
@@ -129,8 +167,9 @@ export class Node {
     if (request.kind === "salvage") answer(salvageRows(this.#host.storage, request));
     else if (request.kind === "salvage-part") salvagePart(this.#host, request, answer);
     else if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
+    else if (request.kind === "join") answer(this.#join(request));
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
-    else if (this.#founding === null) answer(noSuchCluster);
+    else if (this.#founding === null) answer(this.#damaged === null ? noSuchCluster : notLeader);
     else {
       const since = this.#host.now();
       this.#founding.hold(request, timeoutMs / 2, () => {
@@ -140,6 +179,13 @@ export class Node {
       });
     }
     return () => {};
+  }
+
+  #join({ identity, nonce }: JoinRequest): JoinAnswer {
+    this.#nonce ??= `${this.#host.now()} ${this.#host.random()}`;
+    if (this.#boot === null && nonce !== this.#nonce)
+      return { kind: "joined", isJoined: false, nonce: this.#nonce };
+    return { kind: "joined", isJoined: this.prepare(identity) && this.start() };
   }
 
   /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not born again. */
@@ -177,6 +223,7 @@ export class Node {
   alarm(): void {
     this.#founding?.alarm();
     this.#member?.alarm();
+    this.#damaged?.alarm();
   }
 
   /** What the node has counted; null while it takes no part in a cluster. */
@@ -187,6 +234,7 @@ export class Node {
   /** Null for a node that belongs to no cluster. */
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
+    if (status !== null && this.#damaged !== null) return { ...status, ...this.#damaged.status };
     return status && this.#founding?.state === "given-up" ? { ...status, isRemoved: true } : status;
   }
 }
@@ -215,9 +263,9 @@ function serveIn(
   const { splits } = member;
   const answer = (given: Answer): void =>
     give(splits.all.length === 0 ? given : { cuts: splits.cuts, ...given });
-  const refusal = splits.refusal(request, splits.committedTo);
-  if (refusal !== "moved") return member.request(request, timeoutMs, mayHandOn, answer);
-  answer({ kind: "failure", reason: refusal, leader: null });
+  if (!splits.hasMoved(request, splits.committedTo))
+    return member.request(request, timeoutMs, mayHandOn, answer);
+  answer({ kind: "failure", reason: "moved", leader: null });
   return () => {};
 }
 

@@ -1,7 +1,12 @@
 import { advanceMembership, noteCatchUp } from "./membership.ts";
-import type { AppendEntriesAccepted, AppendEntriesRejected, InstallSnapshotResponse } from "./messages.ts";
+import type {
+  AppendEntriesAccepted,
+  AppendEntriesRejected,
+  Faulty,
+  InstallSnapshotResponse,
+} from "./messages.ts";
 import { acceptedUpTo, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
-import { beginSnapshot, toldOfSnapshot } from "./snapshot.ts";
+import { beginSnapshot, pauseSnapshot, toldOfSnapshot } from "./snapshot.ts";
 import { type Leader, lastIndexWithTermAtMost, releaseCommitted, type State } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
@@ -69,6 +74,22 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   probeFrom(progress, toIndex(Math.max(afterMatch, meeting + 1)), false);
 }
 
+/** The peer takes no part any more. Its entries in flight count as lost, so the group stays awake until the peer is replaced. */
+export function onFaulty(leader: Leader, { from, fault }: Faulty): void {
+  const progress = leader.peers.get(from);
+  if (progress === undefined) return;
+  progress.fault = fault;
+  onUnreachable(progress);
+}
+
+/** A message to the peer was lost, or may have been: probe the peer with the next heartbeat. */
+export function onUnreachable(progress: Progress): void {
+  progress.isSilent = true;
+  const next = progress.mode === "replicate" ? toIndex(progress.matchIndex + 1) : progress.nextIndex;
+  if (progress.mode === "snapshot") pauseSnapshot(progress);
+  else probeFrom(progress, next, true);
+}
+
 /** Notes an answer. Even a rejection shows that the peer still follows. Null: the peer was removed meanwhile. */
 function acknowledge(leader: Leader, from: NodeId, round: number, now: number): Progress | null {
   const progress = leader.peers.get(from);
@@ -76,6 +97,7 @@ function acknowledge(leader: Leader, from: NodeId, round: number, now: number): 
   progress.ackedAt = now;
   progress.answeredAt = now;
   progress.isSilent = false;
+  progress.fault = null;
   progress.ackedRound = Math.max(progress.ackedRound, round);
   return progress;
 }

@@ -1,5 +1,5 @@
 import { firstFormat, newestFormat } from "./format.ts";
-import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
+import { type Fault, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /**
  * The members of a cluster, as an entry of the log. It is in force on a node as soon as it is in that node's log,
@@ -20,6 +20,19 @@ export interface Configuration {
   readonly nextId: NodeId;
   /** The newest format that later entries may have. When the leader raised it, all members understood the new format. */
   readonly format: number;
+  /** The last replacement that a leader has begun by itself, for operators. Consensus does not use it. */
+  readonly replacement?: Replacement;
+}
+
+/** A faulty member, and the node that is to take its place. */
+export interface Replacement {
+  readonly member: NodeId;
+  readonly fault: Fault;
+  readonly by: NodeId;
+  /** When it began, ms since the epoch. */
+  readonly timestamp: number;
+  /** How many replacements the group has begun, with this one. */
+  readonly count: number;
 }
 
 /** The configuration that a cluster begins with: nodes 1, 2 … in the given regions. */

@@ -5,6 +5,7 @@ import {
   isMember,
   isVoter,
   membersOf,
+  type Replacement,
 } from "./configuration.ts";
 import { appendEntry, catchUpsOf } from "./leader.ts";
 import { createProgress, reachedByMajority } from "./progress.ts";
@@ -18,6 +19,8 @@ export interface MembersChange {
   readonly remove: readonly NodeId[];
   /** The configuration in force must have this index. Null: any. */
   readonly expectedIndex: Index | null;
+  /** Set if the leader itself replaces a member. */
+  readonly replacement?: Replacement;
 }
 
 /** Why a change is refused. Nothing happened. */
@@ -60,6 +63,24 @@ export function nextConfiguration(
 }
 
 /**
+ * The voter that a leader may replace now; null if there is none. Only a voter that says `Faulty` is replaced, never a silent one:
+ * an unreachable region comes back. No other change may be in flight, and the other voters that answer must be a majority.
+ */
+export function dueReplacement(state: State, now: number): Pick<Replacement, "member" | "fault"> | null {
+  const { role, configuration, configurationIndex, commitIndex, sleepMark, options } = state;
+  if (role.name !== "leader" || sleepMark !== null || role.transfer !== null) return null;
+  const isChanging = isJoint(configuration) || configuration.learners.length > 0;
+  if (isChanging || commitIndex < Math.max(role.termStart, configurationIndex)) return null;
+  const heardAt = reachedByMajority(configuration, (id) => {
+    const progress = role.peers.get(id);
+    return progress?.fault ? Number.NEGATIVE_INFINITY : (progress?.answeredAt ?? now);
+  });
+  if (now - heardAt >= options.electionTimeoutMs) return null;
+  for (const [member, { fault }] of role.peers) if (fault !== null) return { member, fault };
+  return null;
+}
+
+/**
  * Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, a peer also counts if it still has
  * time to answer.
  */
@@ -87,13 +108,14 @@ function refusalOf(
 }
 
 /** Added nodes first become learners. If nodes are only removed, the joint configuration comes at once. */
-function changed(before: Configuration, { add, remove }: MembersChange): Configuration {
+function changed(before: Configuration, { add, remove, replacement }: MembersChange): Configuration {
   if (before.learners.length > 0) return withoutLearners(before, remove);
   const staying = before.voters.filter((id) => !remove.includes(id));
   if (add.length === 0) return jointOf(before, staying);
   const ids = add.map(({ id }) => id);
   return {
     ...before,
+    ...(replacement && { replacement }),
     learners: ids,
     leaving: remove,
     regions: { ...before.regions, ...Object.fromEntries(add.map(({ id, region }) => [id, region])) },

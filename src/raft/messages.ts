@@ -1,5 +1,5 @@
 import { crc32c } from "./crc32c.ts";
-import type { Entry, EntryKind, Index, NodeId, Term } from "./types.ts";
+import type { Entry, EntryKind, Fault, Index, NodeId, Term } from "./types.ts";
 
 export type Message =
   | PreVote
@@ -11,6 +11,7 @@ export type Message =
   | AppendEntriesRejected
   | TimeoutNow
   | Removed
+  | Faulty
   | InstallSnapshot
   | InstallSnapshotResponse;
 
@@ -138,6 +139,15 @@ export interface TimeoutNow extends Envelope {
  */
 export interface Removed extends Envelope {
   readonly type: "Removed";
+}
+
+/**
+ * The answer to a leader from a member that takes no part any more, and must be replaced. It acknowledges nothing. The `term` is that
+ * of the leader's request, because the sender's own is lost or can't be trusted.
+ */
+export interface Faulty extends Envelope {
+  readonly type: "Faulty";
+  readonly fault: Fault;
 }
 
 /** A kind's position in this list is part of checksums, messages and backups: add only at the end. */

@@ -1,6 +1,6 @@
 import type { Configuration } from "./configuration.ts";
 import { firstFormat } from "./format.ts";
-import { type Index, type NodeId, toIndex } from "./types.ts";
+import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
 
 /**
  * What a leader knows of one peer (paper figure 2). docs/development/raft.md has a diagram of the modes.
@@ -55,6 +55,8 @@ export interface Progress {
   isSilent: boolean;
   /** The cluster sleeps without the peer: it was not heard for several election timeouts. */
   isAbsent: boolean;
+  /** The peer's last answer was `Faulty`. */
+  fault: Fault | null;
 }
 
 /** A peer that a new leader knows nothing about. The leader assumes that their logs are the same (paper §5.3). */
@@ -81,6 +83,7 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     heardAt: now,
     isSilent: false,
     isAbsent: false,
+    fault: null,
   };
 }
 

@@ -1,4 +1,4 @@
-import { onOwnLogDurable } from "./answers.ts";
+import { onOwnLogDurable, onUnreachable } from "./answers.ts";
 import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
 import { campaign, canLead, onOwnVoteDurable } from "./election.ts";
 import { firstFormat } from "./format.ts";
@@ -11,15 +11,14 @@ import {
   raiseFormat,
 } from "./membership.ts";
 import type { Message } from "./messages.ts";
-import { probeFrom } from "./progress.ts";
 import { beginRead, settleReads } from "./reads.ts";
 import type { DurableMark, NotTaken, Ready } from "./ready.ts";
 import { dismissStranger, isHeard, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
 import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
-import { compact, pauseSnapshot } from "./snapshot.ts";
+import { compact } from "./snapshot.ts";
 import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
-import { type Entry, type Index, invariant, type NodeId, type Term, toIndex } from "./types.ts";
+import { type Entry, type Index, invariant, type NodeId, type Term } from "./types.ts";
 
 /** The index and term of a new entry. The entry is committed only if this index is committed with this term. */
 type Proposed = Pick<Entry, "index" | "term">;
@@ -147,14 +146,7 @@ export class Raft {
   unreachable(peer: NodeId): void {
     const { role } = this.#state;
     const progress = role.name === "leader" ? role.peers.get(peer) : undefined;
-    if (progress === undefined) return;
-    progress.isSilent = true;
-    if (progress.mode === "snapshot") {
-      pauseSnapshot(progress);
-      return;
-    }
-    const next = progress.mode === "replicate" ? toIndex(progress.matchIndex + 1) : progress.nextIndex;
-    probeFrom(progress, next, true);
+    if (progress !== undefined) onUnreachable(progress);
   }
 
   /**

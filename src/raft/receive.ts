@@ -1,4 +1,4 @@
-import { onAccepted, onInstallSnapshotResponse, onRejected } from "./answers.ts";
+import { onAccepted, onFaulty, onInstallSnapshotResponse, onRejected } from "./answers.ts";
 import { isMember } from "./configuration.ts";
 import {
   hasLiveLeader,
@@ -121,6 +121,9 @@ function dispatch(state: State, message: OfTerm, now: number): void {
       break;
     case "InstallSnapshotResponse":
       if (state.role.name === "leader") onInstallSnapshotResponse(state, state.role, message, now);
+      break;
+    case "Faulty":
+      if (state.role.name === "leader") onFaulty(state.role, message);
       break;
   }
 }

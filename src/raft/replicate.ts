@@ -78,8 +78,6 @@ function nextEntries(state: State, { nextIndex }: Progress): readonly Entry[] {
   if (nextIndex > state.lastIndex) return [];
   const to = toIndex(Math.min(state.lastIndex, nextIndex + entriesMax - 1));
   const entries = state.log.entries(nextIndex, to, state.options.appendBytesMax);
-  // The entries can't be read now. The peer waits for them, and everything else goes on.
-  if (entries === null) return [];
   invariant(entries[0]?.index === nextIndex, `the log has no entry ${nextIndex}`);
   return entries;
 }

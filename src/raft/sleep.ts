@@ -179,6 +179,7 @@ export function disturbs(mark: SleepMark, message: Message): boolean {
     case "PreVote":
     case "RequestVote":
     case "TimeoutNow":
+    case "Faulty":
       return true;
     case "InstallSnapshot":
       // A late message put this node to sleep, although it lacks entries.

@@ -62,7 +62,6 @@ export function sendSegment(state: State, to: NodeId, progress: Progress, countM
   const { nextIndex, inflight } = progress;
   if (progress.paused || nextIndex > snapshot.index || inflight.length >= options.inflightMax) return;
   const entries = log.rows(nextIndex, snapshot.index, options.appendBytesMax, countMax);
-  if (entries === null) return;
   const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
   // If this node got only a part of a snapshot and the rest as entries, its rows lack what was dead at a later mark.
   const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));

@@ -15,6 +15,9 @@ export const toIndex = (value: number): Index => value as Index;
 /** The number of a node in its cluster: 1, 2, 3 … Never reused. */
 export type NodeId = number;
 
+/** Why a member takes no part any more: it has found a bad checksum in its storage, or it has no storage. */
+export type Fault = "damaged" | "storage-lost";
+
 /** The kind of an entry: the no-op that opens a term, a command of the state machine, or a configuration. */
 export type EntryKind = "noop" | "command" | "configuration";
 
@@ -102,13 +105,10 @@ export interface Options {
 export interface LogReader {
   /** The term of the entry at `index`, 0 at index 0. Null if there is no such entry, or none any more. */
   term(index: Index): Term | null;
-  /**
-   * Entries from `from` to `to`, both included: at most `bytesMax` bytes of data, but at least one entry. Null: they
-   * can't be read now.
-   */
-  entries(from: Index, to: Index, bytesMax: number): readonly Entry[] | null;
+  /** Entries from `from` to `to`, both included: at most `bytesMax` bytes of data, but at least one entry. */
+  entries(from: Index, to: Index, bytesMax: number): readonly Entry[];
   /** Like `entries`, but compaction may have left gaps. At most `countMax` entries. */
-  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] | null;
+  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[];
   /** The newest configuration entry at or before `upTo`; null if there is none. */
   configuration(upTo: Index): Entry | null;
 }

@@ -56,7 +56,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     "logs-limit": ["quota-exceeded", "This tenant has reached its limit of logs. Delete some."],
     "storage-full": ["storage-full", full],
     "upgrade-under-way": ["upgrade-under-way", older],
-    unreadable: ["unreadable", "The copies on the asked nodes are damaged."],
+    unreadable: ["unreadable", "The asked nodes can't find these records in their rows."],
     "archive-unavailable": [
       "archive-unavailable",
       "The records are in the archive, which can't be read now.",

@@ -89,7 +89,9 @@ export function isLed(found: Survey["found"]): boolean {
     if (typeof one === "string" || one.role !== "leader") return false;
     const { voters } = one.configuration;
     const answers = voters.map((id) => found.get(id));
-    const followers = answers.filter((it) => typeof it === "object" && it.currentTerm === one.currentTerm);
+    const followers = answers.filter(
+      (it) => typeof it === "object" && !it.damage && it.currentTerm === one.currentTerm,
+    );
     return followers.length > voters.length / 2;
   });
 }

@@ -7,13 +7,15 @@ import type { Entry, HardState, Index, LogReader, SleepMark, SnapshotMark, Term 
 /**
  * The durable state of one node. It is synchronous: the next read sees a write at once, and the write reaches the disk
  * later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at all.
+ *
+ * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`, `freed`, `lastFreeing`
+ * and `deadBytes` don't, because they only say where to look.
  */
 export interface Storage extends LogReader {
-  /** Throws `StorageError` for an entry that is damaged or missing. */
-  entries(from: Index, to: Index, bytesMax: number): readonly Entry[];
-  /** Throws `StorageError` for a damaged row. */
-  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[];
-  /** Null for a node that was never bootstrapped. Writes nothing. */
+  /**
+   * Null for a node that was never bootstrapped. Writes nothing. It checks the node's own row and the last entries, unless the
+   * storage is marked as damaged.
+   */
   load(): Boot | null;
   /**
    * Throws if the runtime knows that another instance of this object has superseded this one. Behind a partition the runtime
@@ -26,6 +28,8 @@ export interface Storage extends LogReader {
   prepare(identity: Identity): void;
   /** From `prepared` to `started`. */
   start(): void;
+  /** Stores `Boot.damage`, for good. */
+  markDamaged(reason: string): void;
   /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
   transaction<T>(body: () => T): T;
   /** Writes the hard state, the sleep mark, the truncation, the snapshot and the entries, in that order. */
@@ -36,15 +40,10 @@ export interface Storage extends LogReader {
    */
   removeDead(rowsMax: number): boolean;
   /**
-   * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of data. A damaged row
-   * whose records were removed is repaired at once, from its columns.
+   * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of data. Returns the index
+   * up to which they are checked.
    */
-  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked;
-  /**
-   * Repairs a damaged row, if `copy` is the entry that was written to that row. True if no damaged row is left at that index.
-   * Another entry of the same shape can pass for it, so the caller must know that `copy` is of the row's term, or that both are committed.
-   */
-  repair(copy: Entry): boolean;
+  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index;
   /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
   placeOf(index: Index): RowPlace | null;
   /** The last entry in (after, upTo] that trimmed or ended a log; null: there is none. */
@@ -89,6 +88,8 @@ export interface Boot {
   readonly sleepMark: SleepMark | null;
   /** The notes that were written with the sleep mark. */
   readonly notes?: string;
+  /** What the node has found wrong with its storage. It must take no part, and the other fields may be wrong too. */
+  readonly damage?: string;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
   readonly snapshot: SnapshotMark;
@@ -141,29 +142,21 @@ export interface DocumentRange extends NameRange {
   readonly onRemoved?: () => void;
 }
 
-/** The result of `Storage.check`. */
-export interface Checked {
-  /** The rows up to here were checked. */
-  readonly upTo: Index;
-  /** The rows that are not as they were written. */
-  readonly damaged: readonly Index[];
-}
-
 /** What a row belongs to. */
 export interface RowPlace {
   /** The name of its log. */
   readonly name: string;
-  /** The sequence number after its records; null: it has none. */
-  readonly end: number | null;
 }
 
 /**
- * `damaged-entry`: a row is not as it was written. `impossible-state`: the rows contradict each other. `newer-schema`:
- * a later version wrote them. `misuse`: the caller asked for something impossible, and nothing was written.
+ * - `damaged`: a checksum is wrong, or the Raft log has a gap. The node takes no further part.
+ * - `unreadable`: a query did not find the rows that it needs. No checksum shows that the fault is this node's, so only the query fails.
+ * - `newer-schema`: a later version wrote the rows.
+ * - `misuse`: the caller asked for something impossible, and nothing was written.
  */
-export type StorageFault = "damaged-entry" | "impossible-state" | "newer-schema" | "misuse";
+export type StorageFault = "damaged" | "unreadable" | "newer-schema" | "misuse";
 
-/** A storage holds something impossible, or was asked for something impossible. The node must stop. */
+/** A storage holds something impossible, or was asked for something impossible. */
 export class StorageError extends Error {
   readonly fault: StorageFault;
   /** The index of the entry at fault, if there is one. */
@@ -176,6 +169,13 @@ export class StorageError extends Error {
     this.index = index;
   }
 }
+
+export const damagedRow = (index: Index): StorageError =>
+  new StorageError("damaged", `entry ${index} is damaged`, index);
+
+/** Whether an error is a `StorageError` with this fault. */
+export const isFault = (error: unknown, fault: StorageFault): error is StorageError =>
+  error instanceof StorageError && error.fault === fault;
 
 /** The limits of an answer. An answer holds at least one item, unless `mayBeEmpty` is set. */
 export interface Room {
@@ -211,6 +211,3 @@ export function takeWithin<T>(
 export function recordsFrom(from: number, batch: { readonly start: number; readonly count: number }): number {
   return batch.start + batch.count - Math.max(batch.start, from);
 }
-
-/** The result of `read`. Null: it met a damaged row, which will be repaired. */
-export type Intact = <T>(read: () => T) => T | null;

@@ -53,36 +53,30 @@ function assertFits({ index, data }: Entry): void {
 export function assertNoGap(entries: readonly Entry[], from: Index): void {
   const gap = entries.findIndex(({ index }, i) => index !== from + i);
   if (gap === -1) return;
-  throw new StorageError("damaged-entry", `entry ${from + gap} is missing`, toIndex(from + gap));
+  throw new StorageError("damaged", `entry ${from + gap} is missing`, toIndex(from + gap));
 }
 
 /** The batch that a row holds. Throws `StorageError` if it holds none. */
 export function toStoredBatch({ index, data }: Entry): StoredBatch {
   const logged = decodeLogEntry(data);
   const batch = batchOf(logged);
-  if (batch === null) throw new StorageError("damaged-entry", `entry ${index} holds no batch`, index);
+  if (batch === null) throw new StorageError("misuse", `entry ${index} holds no batch`, index);
   const { start, timestamp } = logged;
   return { start, timestamp, count: batch.count, records: batch.records };
-}
-
-/** Whether a batch has lost its records, so that only its producer's tuple is left. */
-export function hasLostRecords({ kind, data }: Entry): boolean {
-  const batch = kind === "command" ? batchOf(decodeLogEntry(data)) : null;
-  return batch !== null && batch.count > 0 && batch.records.length === 0;
 }
 
 /** The volume that a row describes. Throws `StorageError` for any other row. */
 export function toVolumeOf({ index, data }: Entry): Volume {
   const logged = decodeLogEntry(data);
   if (logged.kind === "archive") return logged.volume;
-  throw new StorageError("damaged-entry", `entry ${index} tells of no volume`, index);
+  throw new StorageError("misuse", `entry ${index} tells of no volume`, index);
 }
 
 /** The value that a document's row holds; null if it removes the value. Throws `StorageError` for any other row. */
 export function toDocumentValue({ index, data }: Entry): Uint8Array | null {
   const logged = decodeLogEntry(data);
   if (logged.kind === "document") return logged.value;
-  throw new StorageError("damaged-entry", `entry ${index} holds no document`, index);
+  throw new StorageError("misuse", `entry ${index} holds no document`, index);
 }
 
 /** A row has the kind of its log entry, but a change that trims has a kind of its own. */
@@ -99,7 +93,7 @@ interface RowTraits {
   readonly frees: boolean;
 }
 
-/** The traits of each kind of row, from which the statements are built. A row of any other kind is damaged. */
+/** The traits of each kind of row, from which the statements are built. */
 const rowKinds = {
   noop: { entry: "noop", life: null, touches: false, frees: false },
   configuration: { entry: "configuration", life: null, touches: false, frees: false },
@@ -118,10 +112,7 @@ export const PLAIN = "append" satisfies RowKind;
 /** A row that describes a volume of the archive. */
 export const VOLUME = "archive" satisfies RowKind;
 
-/** The traits of a row's kind; null if this version knows no such kind. */
-export function traitsOf(kind: string): RowTraits | null {
-  return Object.hasOwn(rowKinds, kind) ? rowKinds[kind as RowKind] : null;
-}
+export const traitsOf = (kind: RowKind): RowTraits => rowKinds[kind];
 
 /** A condition on the column `kind`: one of the kinds for which `isOne` holds. */
 export function kindIn(isOne: (traits: RowTraits) => boolean): string {

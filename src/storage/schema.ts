@@ -1,14 +1,14 @@
 import { StorageError } from "./contract.ts";
 import { firstValue, type Sql } from "./database.ts";
-import { VOLUME } from "./row.ts";
 
 /**
  * The node's own state.
  *
  * - `sleep_…` is the sleep mark; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
  * - Rows up to `judged_index` were judged, and the rows that they made dead are removed.
- * - `removal` has a row once the node knows that it was removed.
+ * - `is_removed` is 1 once the node knows that it was removed.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
+ * - `checksum` covers the columns before it. `damage` says what is wrong, once the node has found a bad checksum anywhere.
  * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the ballast was dropped.
  */
 const node = `
@@ -28,9 +28,11 @@ const node = `
     sleep_round INTEGER,
     sleep_absent TEXT,
     sleep_notes TEXT,
-    step_sum INTEGER NOT NULL DEFAULT 0
+    step_sum INTEGER NOT NULL DEFAULT 0,
+    is_removed INTEGER NOT NULL DEFAULT 0,
+    checksum INTEGER NOT NULL DEFAULT 0,
+    damage TEXT
   ) STRICT;
-  CREATE TABLE removal (one INTEGER PRIMARY KEY CHECK (one = 1)) STRICT;
   CREATE TABLE ballast (until INTEGER PRIMARY KEY, zeros BLOB NOT NULL) STRICT;
   INSERT INTO ballast VALUES (0, x'');
 `;
@@ -40,9 +42,11 @@ const node = `
  *
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if a life begins, changes or ends, `key` if a document changes.
+ * - `until` is set for a volume of the archive: the record up to which it reaches.
  * - `frees` is 1 if records may be dead after a row, else null.
  * - `removes` is 1 if the row removes a document, else null. Such rows stay, so `entries_by_key` keeps them apart,
  *   and lists skip them.
+ * - `checksum` is that of the entry. `header_checksum` covers all columns but `data`.
  * - `data` comes last, so that reading the other columns never touches its pages.
  * - `entries_by_living_name` leaves out deletions, whose rows stay too.
  * - `entries_by_log` keeps documents apart. They can have thousands of versions, and each row read is billed.
@@ -63,10 +67,12 @@ const entries = `
     producer_epoch INTEGER,
     producer_seq INTEGER,
     source INTEGER,
+    until INTEGER,
     swept INTEGER,
     frees INTEGER,
     removes INTEGER,
     checksum INTEGER NOT NULL,
+    header_checksum INTEGER NOT NULL,
     state BLOB,
     data BLOB NOT NULL
   ) STRICT;
@@ -75,6 +81,7 @@ const entries = `
   CREATE INDEX entries_by_producer ON entries (log, producer, producer_epoch, producer_seq)
     WHERE producer IS NOT NULL;
   CREATE INDEX entries_by_source ON entries (source) WHERE source IS NOT NULL;
+  CREATE INDEX entries_by_volume ON entries (log, until) WHERE until IS NOT NULL;
   CREATE INDEX entries_to_sweep ON entries (idx) WHERE swept = 1;
   CREATE INDEX entries_by_configuration ON entries (idx) WHERE kind = 'configuration';
   CREATE INDEX entries_that_are_no_batches ON entries (idx) WHERE kind <> 'append';
@@ -85,20 +92,10 @@ const entries = `
 `;
 
 /**
- * Tables that save searches in `entries`.
- *
- * - `volumes`: the record up to which each volume reaches. Its row in `entries` has the rest, and a trigger removes both rows
- *   together.
- * - `emptied`: the record up to which a log's batches are gone or have lost their records. The last batch of each producer
- *   stays without records, so there can be millions of such rows, which need not be read again.
+ * The record up to which a log's batches are gone or have lost their records. The last batch of each producer stays without
+ * records, so there can be millions of such rows, which need not be read again. A wrong value costs only time or room.
  */
-const shortcuts = `
-  CREATE TABLE volumes (idx INTEGER PRIMARY KEY, log INTEGER NOT NULL, until INTEGER NOT NULL) STRICT;
-  CREATE INDEX volumes_by_end ON volumes (log, until);
-  CREATE TRIGGER volumes_go_with_entries AFTER DELETE ON entries WHEN old.kind = '${VOLUME}'
-    BEGIN DELETE FROM volumes WHERE idx = old.idx; END;
-  CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL) STRICT;
-`;
+const emptied = "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL) STRICT;";
 
 const schemaVersion = `
   CREATE TABLE schema_version (version INTEGER NOT NULL) STRICT;
@@ -109,7 +106,7 @@ const schemaVersion = `
  * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read decision 17 before
  * you add one. A new migration rules out a rollback to the last release, and must not read all rows of `entries`.
  */
-const migrations: readonly string[] = [schemaVersion + node + entries + shortcuts];
+const migrations: readonly string[] = [schemaVersion + node + entries + emptied];
 
 /** A condition for the rows of a log that are not documents. Only in this form does SQLite find them by their `start`. */
 export const isNoDocument = "(key IS NULL) = 1";
@@ -139,7 +136,7 @@ export const hasSchema = (sql: Sql): boolean =>
 /** Brings the schema to the newest version, in the caller's transaction. Throws `StorageError`. */
 export function migrate(sql: Sql): void {
   const version = hasSchema(sql) ? firstValue<number>(sql, "SELECT version FROM schema_version") : 0;
-  if (version === null) throw new StorageError("impossible-state", "the schema has no version");
+  if (version === null) throw new StorageError("damaged", "the schema has no version");
   if (version > migrations.length) {
     throw new StorageError("newer-schema", `schema version ${version} is newer than ${migrations.length}`);
   }

@@ -1,12 +1,22 @@
 import { encodeLogEntry } from "../log/entry-codec.ts";
-import type { LogId, Seq } from "../log/types.ts";
+import type { LogId } from "../log/types.ts";
 import type { LogView } from "../log/view.ts";
 import { createEntry } from "../raft/messages.ts";
 import type { Entry, Index } from "../raft/types.ts";
-import { column, firstRow, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
+import { column, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
 import { isFreeing, PLAIN, type RowKind, toLogEntry, VOLUME } from "./row.ts";
 import { isNoDocument, lastRowOfDocument } from "./schema.ts";
-import { type EntryRow, entryColumns, intactEntry } from "./sqlite-entries.ts";
+import { readEntries } from "./sqlite-entries.ts";
+import {
+  type Header,
+  headerColumns,
+  headerLength,
+  readHeader,
+  readHeaders,
+  rowsOf,
+  toHeader,
+  updateRow,
+} from "./sqlite-header.ts";
 
 /** A row with which a life begins, changes or ends. */
 export interface StateChange {
@@ -43,23 +53,6 @@ const isUnread = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNoDocu
 /** SQLite has no infinite integer. */
 const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
 
-type EmptiedRow = {
-  idx: Index;
-  term: number;
-  log: LogId;
-  start: Seq;
-  count: number;
-  bytes: number;
-  timestamp: number;
-  id: string;
-  epoch: number;
-  seq: number;
-};
-
-/** The columns of an `EmptiedRow`. */
-const emptiedColumns = `idx, term, log, start, count, bytes, timestamp,
-  producer AS id, producer_epoch AS epoch, producer_seq AS seq`;
-
 /**
  * A replaced state stays in its row if the row is at least this many times as large as the state. Rewriting a large batch costs
  * more than it saves.
@@ -68,7 +61,8 @@ const dataPerState = 16;
 
 /**
  * The compacted rows of a node, up to `upTo`, with the operations that `removeDeadRows` needs. A method that takes `rowsMax`
- * removes at most that many rows, and returns how many.
+ * removes at most that many rows, and returns how many. Each row is checked before it is changed or removed: otherwise a damaged
+ * column could make a live row look dead, and the damage would vanish with it.
  */
 export class CompactedRows {
   readonly #sql: Sql;
@@ -81,10 +75,9 @@ export class CompactedRows {
 
   /** The first milestone in (after, upTo]. */
   next(after: Index, upTo: Index): Milestone | null {
-    const query = `
-      SELECT idx AS "index", kind, log, name, key, timestamp FROM entries
-      WHERE kind <> '${PLAIN}' AND idx > ? AND idx <= ? ORDER BY idx LIMIT 1`;
-    return firstRow(this.#sql, query, after, upTo);
+    const first = `WHERE kind <> '${PLAIN}' AND idx > ? AND idx <= ? ORDER BY idx LIMIT 1`;
+    const header = readHeader(this.#sql, first, after, upTo);
+    return header && ({ ...header, index: header.idx } as Milestone);
   }
 
   configurationBefore(index: Index): Index | null {
@@ -107,8 +100,8 @@ export class CompactedRows {
 
   /** The newest life of a name that has a row before `index`. */
   lifeBefore(name: string, index: Index): LogId | null {
-    const query = "SELECT log FROM entries WHERE name = ? AND idx < ? ORDER BY idx DESC LIMIT 1";
-    return firstValue<LogId>(this.#sql, query, name, index);
+    const newest = "WHERE name = ? AND idx < ? ORDER BY idx DESC LIMIT 1";
+    return readHeader(this.#sql, newest, name, index)?.log ?? null;
   }
 
   /** At most `max` lives that have rows, but no row with a state. The query uses an index, and reads one row for each life. */
@@ -125,38 +118,41 @@ export class CompactedRows {
   }
 
   remove(index: Index): void {
-    this.#sql.exec("DELETE FROM entries WHERE idx = ?", index);
+    this.#deleteWhere("idx = ?", index);
   }
 
   /** Reduces a row with a state to its batch or its producer's tuple. Removes a row that has neither. */
   retire(index: Index): void {
-    const hasNeither = `idx = ?2 AND count = 0 AND producer IS NULL AND kind <> '${VOLUME}'`;
-    if (this.#delete(hasNeither, 1, index) > 0) return;
-    this.#dropState(index);
+    const header = readHeader(this.#sql, "WHERE idx = ?", index);
+    if (header === null) return;
+    const bare = { name: null, source: null, swept: null, state: null, frees: null };
     // The row of a volume keeps its kind. Without a start, it is not among the batches.
-    const kept = `kind = iif(kind = '${VOLUME}', kind, '${PLAIN}'), start = iif(kind = '${VOLUME}', NULL, start)`;
-    const bare = `name = NULL, source = NULL, swept = NULL, state = NULL, frees = NULL`;
-    this.#sql.exec(`UPDATE entries SET ${kept}, ${bare} WHERE idx = ?`, index);
+    if (header.kind === VOLUME) updateRow(this.#sql, header, { ...bare, start: null });
+    else if (header.count === 0 && header.producer === null) this.remove(index);
+    else {
+      const { checksum, data } = this.#withoutState(index) ?? { checksum: header.checksum };
+      updateRow(this.#sql, header, { ...bare, kind: PLAIN, checksum }, data);
+    }
   }
 
-  /** Each append with a writer's sequence carries a state of up to 4 KB, which does not count towards a tenant's limits. */
-  #dropState(index: Index): void {
+  /**
+   * An append with a writer's sequence, as a plain append. It carries a state of up to 4 KB, which does not count towards a tenant's
+   * limits. Null: the row is of another kind, or is not worth the work.
+   */
+  #withoutState(index: Index): Entry | null {
     const isWorthIt = `kind = 'alter' AND count > 0 AND length(data) < ${dataPerState} * length(state)`;
-    const select = `SELECT ${entryColumns} FROM entries WHERE idx = ? AND ${isWorthIt}`;
-    const [row] = this.#sql.exec(select, index).raw<EntryRow>();
-    // A damaged row waits for the scrubber: a new checksum would hide the damage.
-    const entry = row === undefined ? null : intactEntry(row);
-    if (entry === null) return;
-    const { data, checksum } = withoutState(entry);
-    this.#sql.exec("UPDATE entries SET data = ?, checksum = ? WHERE idx = ?", data, checksum, index);
+    const [entry] = readEntries(this.#sql, `WHERE idx = ? AND ${isWorthIt}`, index);
+    const logged = entry && toLogEntry(entry);
+    if (entry === undefined || logged?.kind !== "alter" || logged.batch === null) return null;
+    const { log, start, bytes, timestamp, producer, batch } = logged;
+    const plain = encodeLogEntry({ kind: PLAIN, log, start, bytes, timestamp, producer, ...batch });
+    return createEntry(index, entry.term, "command", plain);
   }
 
   /** Takes a fork out of the forks of its source. Its state still names the source. */
   detach(fork: LogId): void {
-    this.#sql.exec(
-      "UPDATE entries SET source = NULL WHERE log = ? AND name IS NOT NULL AND +source IS NOT NULL",
-      fork,
-    );
+    const states = readHeaders(this.#sql, "WHERE log = ? AND name IS NOT NULL AND +source IS NOT NULL", fork);
+    for (const header of states) updateRow(this.#sql, header, { source: null });
   }
 
   /** Removes the rows of a life. The rows with its name go last, because the life is found by them. */
@@ -193,23 +189,29 @@ export class CompactedRows {
    * It continues where the last call ended, because there may be millions of earlier rows without records.
    */
   #reduceNext({ log, until }: Unread, rowsMax: number): number {
-    const next = this.#sql
-      .exec<EmptiedRow & { readonly isState: number; readonly isReplaced: number }>(
-        `SELECT ${emptiedColumns}, name IS NOT NULL AS isState, EXISTS (
-           SELECT 1 FROM entries AS later
-           WHERE later.log = it.log AND later.producer = it.producer AND +later.idx > it.idx AND later.idx <= ?4
-             AND (later.producer_epoch, later.producer_seq) > (it.producer_epoch, it.producer_seq)) AS isReplaced
-         FROM entries AS it WHERE ${isUnread} AND start >= ?5 AND count > 0 ORDER BY start ${limitTo(1)}`,
-        rowsMax,
-        ...[log, bounded(until), this.#upTo, readEmptied(this.#sql, log)],
-      )
-      .toArray();
+    const query = `
+      SELECT ${headerColumns}, EXISTS (
+        SELECT 1 FROM entries AS later
+        WHERE later.log = it.log AND later.producer = it.producer AND +later.idx > it.idx AND later.idx <= ?4
+          AND (later.producer_epoch, later.producer_seq) > (it.producer_epoch, it.producer_seq))
+      FROM entries AS it WHERE ${isUnread} AND start >= ?5 AND count > 0 ORDER BY start ${limitTo(1)}`;
+    const found = rowsOf(
+      this.#sql,
+      query,
+      rowsMax,
+      log,
+      bounded(until),
+      this.#upTo,
+      readEmptied(this.#sql, log),
+    );
+    const next = found.map(toHeader);
     // A row with a state is handled only after a newer state has replaced that state.
-    const state = next.findIndex(({ isState }) => isState === 1);
+    const state = next.findIndex(({ name }) => name !== null);
     const rows = state === -1 ? next : next.slice(0, state);
-    for (const row of rows) {
-      if (row.id === null || row.isReplaced === 1) this.remove(row.idx);
-      else this.#keepProducer(row);
+    for (const [at, row] of rows.entries()) {
+      const isReplaced = found[at]?.[headerLength] === 1;
+      if (row.producer === null || isReplaced) this.remove(row.idx);
+      else this.#keepProducer(row, row.producer);
     }
     const last = rows.at(-1);
     if (last !== undefined) {
@@ -220,66 +222,50 @@ export class CompactedRows {
     return rows.length;
   }
 
-  /** Only the newest of a producer's rows without records is needed. */
-  #keepProducer(row: EmptiedRow): void {
-    const { log, id, epoch, seq } = row;
-    this.#sql.exec(
-      `DELETE FROM entries WHERE log = ? AND producer = ? AND (producer_epoch, producer_seq) < (?, ?)
-         AND swept = ${EMPTIED}`,
-      ...[log, id, epoch, seq],
-    );
-    emptyRow(this.#sql, row);
+  /** Rewrites a producer's batch without its records. Only the newest of a producer's rows without records is needed. */
+  #keepProducer(header: Header, id: string): void {
+    const {
+      idx,
+      term,
+      log,
+      start,
+      count,
+      bytes,
+      timestamp,
+      producer_epoch: epoch,
+      producer_seq: seq,
+    } = header;
+    const isOlder = `log = ? AND producer = ? AND (producer_epoch, producer_seq) < (?, ?) AND swept = ${EMPTIED}`;
+    this.#deleteWhere(isOlder, log, id, epoch, seq);
+    const [producer, records] = [{ id, epoch, seq }, new Uint8Array(0)];
+    const left = encodeLogEntry({ kind: PLAIN, log, start, count, bytes, timestamp, producer, records });
+    const { data, checksum } = createEntry(idx, term, "command", left);
+    updateRow(this.#sql, header, { checksum, swept: EMPTIED }, data);
   }
 
   removeVolumes({ log, until, stateIndex }: Unread, rowsMax: number): number {
     return this.#delete(
-      `idx IN (SELECT idx FROM volumes WHERE log = ?2 AND until <= ?3) AND idx <= ?4 AND idx <> ?5 ORDER BY idx`,
+      "log = ?2 AND until <= ?3 AND +idx <= ?4 AND idx <> ?5 ORDER BY until",
       rowsMax,
       ...[log, bounded(until), this.#upTo, stateIndex],
     );
   }
 
   #delete(where: string, rowsMax: number, ...bindings: readonly SqlValue[]): number {
-    this.#sql.exec(
-      `DELETE FROM entries WHERE idx IN (
-         SELECT idx FROM entries AS it WHERE ${where} ${limitTo(1)})`,
-      rowsMax,
-      ...bindings,
-    );
-    // Not `rowsWritten`, because that counts index rows too.
-    return this.#sql.exec<{ removed: number }>("SELECT changes() AS removed").one().removed;
+    const isAmongFirst = `idx IN (SELECT idx FROM entries AS it WHERE ${where} ${limitTo(1)})`;
+    return this.#deleteWhere(isAmongFirst, rowsMax, ...bindings);
   }
-}
 
-/** Rewrites a producer's batch from its columns, without records. */
-function emptyRow(sql: Sql, { idx, term, id, epoch, seq, ...rest }: EmptiedRow): void {
-  const records = new Uint8Array(0);
-  const left = encodeLogEntry({ ...rest, kind: PLAIN, producer: { id, epoch, seq }, records });
-  const { data, checksum } = createEntry(idx, term, "command", left);
-  const update = `UPDATE entries SET data = ?, checksum = ?, swept = ${EMPTIED} WHERE idx = ?`;
-  sql.exec(update, data, checksum, idx);
+  /** Returns how many rows it has removed. If one was damaged, the caller's transaction brings all of them back. */
+  #deleteWhere(where: string, ...bindings: readonly SqlValue[]): number {
+    const query = `DELETE FROM entries WHERE ${where} RETURNING ${headerColumns}`;
+    return rowsOf(this.#sql, query, ...bindings).map(toHeader).length;
+  }
 }
 
 /** Up to which record the batches of a log have lost their records, or are gone. */
 const readEmptied = (sql: Sql, log: LogId): number =>
   firstValue<number>(sql, "SELECT until FROM emptied WHERE log = ?", log) ?? 0;
-
-/** Rewrites a row that has lost its records already. False: it is not such a row. */
-export function emptyAgain(sql: Sql, index: Index): boolean {
-  const query = `SELECT ${emptiedColumns} FROM entries WHERE idx = ? AND swept = ${EMPTIED}`;
-  const row = firstRow<EmptiedRow>(sql, query, index);
-  if (row !== null) emptyRow(sql, row);
-  return row !== null;
-}
-
-/** Turns an append that also changed its log's state into a plain append. Any other entry stays as it is. */
-export function withoutState(entry: Entry): Entry {
-  const logged = toLogEntry(entry);
-  if (logged?.kind !== "alter" || logged.batch === null) return entry;
-  const { log, start, bytes, timestamp, producer, batch } = logged;
-  const plain = encodeLogEntry({ kind: PLAIN, log, start, bytes, timestamp, producer, ...batch });
-  return createEntry(entry.index, entry.term, "command", plain);
-}
 
 /** The most logs that are counted. Counting takes time, and it is rare that more logs change at once. */
 const logsMax = 1_000;

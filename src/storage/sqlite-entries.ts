@@ -3,47 +3,54 @@ import { encodeLogState } from "../log/state-codec.ts";
 import type { LogEntry, LogState } from "../log/types.ts";
 import { isIntact } from "../raft/messages.ts";
 import type { Entry, Index } from "../raft/types.ts";
-import { StorageError } from "./contract.ts";
-import { type Binding, firstValue, type Sql } from "./database.ts";
+import { damagedRow } from "./contract.ts";
+import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts";
 import { type RowKind, traitsOf } from "./row.ts";
+import {
+  type Columns,
+  hasIntactHeader,
+  headerColumns,
+  headerLength,
+  insertRow,
+  rowsOf,
+} from "./sqlite-header.ts";
 
-/** The columns of an `EntryRow`, in its order. */
-export const entryColumns = "idx, term, kind, checksum, data";
-
-export type EntryRow = [idx: Index, term: number, kind: string, checksum: number, data: ArrayBuffer];
-
-const insert = `INSERT INTO entries
-  (idx, term, checksum, data, kind, log, start, count, bytes, timestamp, name, state, source, swept, frees,
-   producer, producer_epoch, producer_seq, key, removes)
-  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
-
-/** The columns after `kind` of a row that belongs to no log. */
-const noLog: readonly null[] = Array(15).fill(null);
+/** The columns that `toEntry` needs, in its order. */
+export const entryColumns = `${headerColumns}, data`;
 
 /** `logged` is what `toLogEntry` gives for the entry. */
 export function insertEntry(sql: Sql, entry: Entry, logged: LogEntry | null): void {
-  const { index, term, kind, checksum, data } = entry;
-  const columns = logged === null ? [kind, ...noLog] : columnsOf(sql, logged, index);
-  sql.exec(insert, index, term, checksum, data, ...columns);
+  const { index: idx, term, kind, checksum, data } = entry;
+  const columns = logged === null ? { kind: kind as RowKind } : columnsOf(sql, logged, idx);
+  insertRow(sql, Object.assign(columns, { idx, term, checksum }), data);
 }
 
-/** The columns from `kind` on. They repeat values of the entry's data, so that logs can be found by them. */
-function columnsOf(sql: Sql, logged: LogEntry, index: Index): readonly Binding[] {
+/** The columns that repeat values of the entry's data, so that logs can be found by them. */
+function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
   const kind = logged.kind === "alter" && logged.trims ? "trim" : logged.kind;
-  const log = logged.kind === "create" ? index : logged.log;
   const batch = batchOf(logged);
-  const bytes = logged.bytes + (batch?.records.length ?? 0);
   const { name = null, state = null } = logged.kind === "append" || logged.kind === "document" ? {} : logged;
-  const isSwept = state !== null && traitsOf(kind)?.life !== "ends" && needsSweeps(state);
   const producer = logged.kind === "append" || logged.kind === "alter" ? logged.producer : null;
   const document = logged.kind === "document" ? logged : null;
-  return [
-    ...[kind, log, logged.start, batch?.count ?? 0, bytes, logged.timestamp],
-    ...[name, state && encodeLogState(state), state?.fork?.source ?? null],
-    ...[isSwept ? 1 : null, mayFree(sql, kind, name) ? 1 : null],
-    ...[producer?.id ?? null, producer?.epoch ?? null, producer?.seq ?? null],
-    ...[document?.key ?? null, document?.value === null ? 1 : null],
-  ];
+  return {
+    kind,
+    log: logged.kind === "create" ? index : logged.log,
+    start: logged.start,
+    count: batch?.count ?? 0,
+    bytes: logged.bytes + (batch?.records.length ?? 0),
+    timestamp: logged.timestamp,
+    name,
+    key: document?.key ?? null,
+    producer: producer?.id ?? null,
+    producer_epoch: producer?.epoch ?? null,
+    producer_seq: producer?.seq ?? null,
+    source: state?.fork?.source ?? null,
+    until: logged.kind === "archive" ? logged.volume.until : null,
+    swept: state !== null && traitsOf(kind).life !== "ends" && needsSweeps(state) ? 1 : null,
+    frees: mayFree(sql, kind, name) ? 1 : null,
+    removes: document?.value === null ? 1 : null,
+    state: state && encodeLogState(state),
+  };
 }
 
 /** Whether sweeps must check a log now and then, because it may expire or has a retention. */
@@ -54,7 +61,7 @@ function needsSweeps({ ttlSeconds, expiresAt, retention: { ageMs, bytes, records
 /** Whether a new row may make records dead. Creating a log may too, if its name was used before: that ends an expired life. */
 function mayFree(sql: Sql, kind: RowKind, name: string | null): boolean {
   const traits = traitsOf(kind);
-  if (traits?.life !== "begins") return traits?.frees === true;
+  if (traits.life !== "begins") return traits.frees;
   return firstValue(sql, "SELECT 1 FROM entries WHERE name = ? LIMIT 1", name) !== null;
 }
 
@@ -65,11 +72,10 @@ export function readLastIndex(sql: Sql): number {
   return sql.exec<{ last: number }>(query).one().last;
 }
 
-/** The rows from `from` to `to`, unchecked. */
-export const readRaw = (sql: Sql, from: number, to: number): Iterable<EntryRow> =>
-  sql
-    .exec(`SELECT ${entryColumns} FROM entries WHERE idx BETWEEN ? AND ? ORDER BY idx`, from, to)
-    .raw<EntryRow>();
+/** The entries of `SELECT … FROM entries ${clauses}`. Throws `StorageError` for a damaged row. */
+export function readEntries(sql: Sql, clauses: string, ...bindings: readonly Binding[]): Entry[] {
+  return rowsOf(sql, `SELECT ${entryColumns} FROM entries ${clauses}`, ...bindings).map(toEntry);
+}
 
 /**
  * Finds the last index that fits `bytesMax` and `countMax`, so that a second query can read the data. One query is not enough:
@@ -86,18 +92,12 @@ export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, c
   return firstValue<Index>(sql, query, from, to, bytesMax, countMax) ?? to;
 }
 
-/** Throws `StorageError` unless the row is as its author wrote it. */
-export function toEntry(row: EntryRow): Entry {
-  const entry = intactEntry(row);
-  if (entry !== null) return entry;
-  const [idx] = row;
-  throw new StorageError("damaged-entry", `entry ${idx} is damaged`, idx);
-}
-
-/** Null unless the row is as its author wrote it. */
-export function intactEntry([idx, term, kind, checksum, data]: EntryRow): Entry | null {
-  const traits = traitsOf(kind);
-  if (traits === null) return null;
-  const entry = { index: idx, term, kind: traits.entry, data: new Uint8Array(data), checksum };
-  return isIntact(entry) ? entry : null;
+/** The entry of a row with `entryColumns`. Throws `StorageError` unless the row is as it was written. */
+export function toEntry(row: readonly SqlValue[]): Entry {
+  const [index, term, kind, checksum] = row as [Index, number, RowKind, number];
+  if (!hasIntactHeader(row)) throw damagedRow(index);
+  const data = new Uint8Array(row[headerLength] as ArrayBuffer);
+  const entry = { index, term, kind: traitsOf(kind).entry, data, checksum };
+  if (!isIntact(entry)) throw damagedRow(index);
+  return entry;
 }

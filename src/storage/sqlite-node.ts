@@ -2,79 +2,114 @@ import type { Identity, Phase } from "../raft/configuration.ts";
 import type { HardState, Index, NodeId, SleepMark, SnapshotMark } from "../raft/types.ts";
 import { type Boot, StorageError } from "./contract.ts";
 import { firstRow, type Sql } from "./database.ts";
+import {
+  checksumOfValues,
+  hasIntactHeader,
+  headerColumns,
+  readHeaders,
+  rowsOf,
+  toHeader,
+} from "./sqlite-header.ts";
 
-/** How many of the last rows are compared with their neighbours at start. */
+/** How many of the last rows are checked at start. */
 const checkedRows = 256;
 /** A sleeping node checks fewer rows: it stopped cleanly, and it may restart as often as once for each request. */
 const checkedRowsAsleep = 8;
 
+/** The columns of the table `node` that its checksum covers. */
+interface NodeColumns {
+  readonly identity: string;
+  readonly phase: Phase;
+  readonly current_term: number;
+  readonly voted_for: NodeId | null;
+  readonly sleep_term: number | null;
+  readonly sleep_leader: NodeId | null;
+  readonly sleep_index: Index | null;
+  readonly sleep_round: number | null;
+  readonly sleep_notes: string | null;
+  readonly sleep_absent: string | null;
+  readonly snapshot_index: Index;
+  readonly snapshot_term: number;
+  readonly readable_index: Index;
+  readonly judged_index: Index;
+  readonly step_sum: number;
+  readonly is_removed: number;
+}
+
+interface NodeRow extends NodeColumns {
+  readonly checksum: number;
+  readonly damage: string | null;
+}
+
+const checksumOf = ({ checksum: _, damage: _damage, ...columns }: NodeRow): number =>
+  checksumOfValues(Object.values(columns));
+
 export function insertNode(sql: Sql, identity: Identity): void {
   const columns = "one, identity, phase, current_term";
   sql.exec(`INSERT INTO node (${columns}) VALUES (1, ?, 'prepared', 0)`, JSON.stringify(identity));
+  sql.exec("UPDATE node SET checksum = ?", checksumOf(readUnchecked(sql)));
+}
+
+function readUnchecked(sql: Sql): NodeRow {
+  const row = firstRow<NodeRow>(sql, "SELECT * FROM node");
+  if (row === null) throw damaged("the node has a schema and no identity");
+  return row;
+}
+
+/** The node's own row. Throws `StorageError` if it is damaged. */
+export const readNode = (sql: Sql): NodeColumns => checked(readUnchecked(sql));
+
+function checked(row: NodeRow): NodeRow {
+  if (checksumOf(row) !== row.checksum) throw damaged("the row with the node's term and vote is damaged");
+  return row;
+}
+
+/** Changes the node's own row. The row is checked first, so that the new checksum hides no damage. */
+export function updateNode(sql: Sql, changes: Partial<NodeColumns>): void {
+  const checksum = checksumOf({ ...checked(readUnchecked(sql)), ...changes });
+  const assignments = Object.keys(changes).map((name) => `${name} = ?`);
+  sql.exec(`UPDATE node SET ${assignments}, checksum = ?`, ...Object.values(changes), checksum);
 }
 
 export function updateHardState(sql: Sql, { currentTerm, votedFor, isRemoved }: HardState): void {
-  sql.exec("UPDATE node SET current_term = ?, voted_for = ?", currentTerm, votedFor);
-  if (isRemoved) sql.exec("INSERT OR IGNORE INTO removal VALUES (1)");
+  updateNode(sql, { current_term: currentTerm, voted_for: votedFor, ...(isRemoved && { is_removed: 1 }) });
 }
 
 export function updateSleep(sql: Sql, sleep: SleepMark | "awake", notes: string | null): void {
   const mark: Partial<SleepMark> = sleep === "awake" ? {} : sleep;
-  const { term = null, leader = null, index = null, round = null, absent } = mark;
-  const update = `UPDATE node SET sleep_term = ?, sleep_leader = ?, sleep_index = ?, sleep_round = ?,
-                                  sleep_absent = ?, sleep_notes = ?`;
-  sql.exec(update, term, leader, index, round, absent?.join() ?? null, notes);
+  updateNode(sql, {
+    sleep_term: mark.term ?? null,
+    sleep_leader: mark.leader ?? null,
+    sleep_index: mark.index ?? null,
+    sleep_round: mark.round ?? null,
+    sleep_absent: mark.absent?.join() ?? null,
+    sleep_notes: notes,
+  });
 }
 
 export function updateSnapshot(sql: Sql, { index, term, readableIndex }: SnapshotMark): void {
-  const update = "UPDATE node SET snapshot_index = ?, snapshot_term = ?, readable_index = ?";
-  sql.exec(update, index, term, readableIndex);
+  updateNode(sql, { snapshot_index: index, snapshot_term: term, readable_index: readableIndex });
 }
 
-/** The snapshot mark's `index` and `readableIndex`, and the index up to which rows were judged. */
-export function readJudged(sql: Sql) {
-  const columns = `snapshot_index AS "index", readable_index AS readableIndex, judged_index AS judgedIndex`;
-  return sql
-    .exec<Record<"index" | "readableIndex" | "judgedIndex", Index>>(`SELECT ${columns} FROM node`)
-    .one();
-}
-
-/** The node's state. Throws `StorageError` if it is impossible. */
+/** As `Storage.load`, for a node that has a schema. */
 export function readBoot(sql: Sql): Boot {
-  const row = firstRow<NodeRow>(sql, "SELECT *, EXISTS (SELECT 1 FROM removal) AS is_removed FROM node");
-  if (row === null) throw impossible("the node has a schema and no identity");
+  const row = readUnchecked(sql);
   const { phase, current_term: currentTerm, voted_for: votedFor, sleep_notes: notes } = row;
   const identity = parseJson<Identity>(row.identity, "the identity");
   const hardState: HardState = { currentTerm, votedFor, ...(row.is_removed === 1 && { isRemoved: true }) };
   const snapshot = { index: row.snapshot_index, term: row.snapshot_term, readableIndex: row.readable_index };
   const { lastIndex, lastTerm } = readEnd(sql, snapshot);
-  if (lastTerm > currentTerm)
-    throw impossible(`the last entry is of term ${lastTerm}, after the current one, ${currentTerm}`);
   const sleepMark = sleepMarkInForce(row, lastIndex);
-  checkNeighbours(sql, snapshot, lastIndex - (sleepMark === null ? checkedRows : checkedRowsAsleep));
   const noted = sleepMark !== null && notes !== null && { notes };
-  return { identity, phase, hardState, sleepMark, snapshot, ...noted, lastIndex, lastTerm };
+  const boot = { identity, phase, hardState, sleepMark, snapshot, ...noted, lastIndex, lastTerm };
+  if (row.damage !== null) return { ...boot, damage: row.damage };
+  checked(row);
+  checkEnd(sql, boot);
+  return boot;
 }
 
-function impossible(message: string, index: Index | null = null): StorageError {
-  return new StorageError("impossible-state", message, index);
-}
-
-interface NodeRow {
-  identity: string;
-  phase: Phase;
-  current_term: number;
-  voted_for: NodeId | null;
-  sleep_term: number | null;
-  sleep_leader: NodeId | null;
-  sleep_index: Index | null;
-  sleep_round: number | null;
-  sleep_notes: string | null;
-  sleep_absent: string | null;
-  snapshot_index: Index;
-  snapshot_term: number;
-  readable_index: Index;
-  is_removed: number;
+function damaged(message: string, index: Index | null = null): StorageError {
+  return new StorageError("damaged", message, index);
 }
 
 /**
@@ -93,33 +128,29 @@ function parseJson<T>(json: string, what: string): T {
   try {
     return JSON.parse(json);
   } catch (cause) {
-    throw new StorageError("impossible-state", `${what} is not JSON`, null, { cause });
+    throw new StorageError("damaged", `${what} is not JSON`, null, { cause });
   }
 }
 
-/** The last entry of the log. Throws `StorageError` if the rows after the snapshot begin too late. */
+/** The last entry of the log. If its header is damaged, its term is not known, and the row before it counts. */
 function readEnd(sql: Sql, { index, term }: SnapshotMark): Pick<Boot, "lastIndex" | "lastTerm"> {
-  const query = `SELECT coalesce((SELECT min(idx) FROM entries WHERE idx > ?1), 0) AS first,
-                        coalesce((SELECT max(idx) FROM entries), 0) AS last,
-                        coalesce((SELECT term FROM entries ORDER BY idx DESC LIMIT 1), 0) AS lastTerm`;
-  const { first, last, lastTerm } = sql
-    .exec<{ first: Index; last: Index; lastTerm: number }>(query, index)
-    .one();
-  if (last <= index) return { lastIndex: index, lastTerm: term };
-  if (first !== index + 1) throw impossible(`the log begins at ${first}`);
-  return { lastIndex: last, lastTerm };
+  const query = `SELECT ${headerColumns} FROM entries WHERE idx > ? ORDER BY idx DESC LIMIT 2`;
+  const [last] = rowsOf(sql, query, index).filter(hasIntactHeader).map(toHeader);
+  return { lastIndex: last?.idx ?? index, lastTerm: last?.term ?? term };
 }
 
 /**
- * Checks that neighbours after the snapshot have adjacent indexes, and that terms never decrease. An object starts often and
- * its log is long. So this checks only the newest rows, where a fault of the last writes would be. Readers check the rest.
+ * Checks that the rows after the snapshot follow each other, and that their terms never decrease. An object starts often and its log
+ * is long. So this checks only the newest rows, where a fault of the last writes would be. Readers and the scrubber check the rest.
  */
-function checkNeighbours(sql: Sql, snapshot: SnapshotMark, after: number): void {
-  const query = "SELECT idx, term FROM entries WHERE idx > ? ORDER BY idx";
-  const rows = sql.exec<{ idx: Index; term: number }>(query, Math.max(after, snapshot.index)).toArray();
+function checkEnd(sql: Sql, { hardState, sleepMark, snapshot, lastIndex, lastTerm }: Boot): void {
+  if (lastTerm > hardState.currentTerm)
+    throw damaged(`the last entry is of term ${lastTerm}, after the current one, ${hardState.currentTerm}`);
+  const after = Math.max(snapshot.index, lastIndex - (sleepMark === null ? checkedRows : checkedRowsAsleep));
+  const rows = readHeaders(sql, "WHERE idx > ? ORDER BY idx", after);
   const odd = rows.find(({ idx, term }, at) => {
-    const before = rows[at - 1] ?? { idx: idx - 1, term: snapshot.term };
+    const before = rows[at - 1] ?? { idx: after, term: snapshot.term };
     return idx !== before.idx + 1 || term < before.term;
   });
-  if (odd !== undefined) throw impossible(`entry ${odd.idx} does not follow the one before`, odd.idx);
+  if (odd !== undefined) throw damaged(`entry ${odd.idx} does not follow the one before`, odd.idx);
 }

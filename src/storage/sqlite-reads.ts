@@ -1,5 +1,5 @@
 import { APP_SNAPSHOT_KEY } from "../log/documents.ts";
-import { type LogId, type Seq, toSeq } from "../log/types.ts";
+import { type LogId, toSeq } from "../log/types.ts";
 import type { Document, Life, LogView } from "../log/view.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import {
@@ -14,8 +14,9 @@ import {
 import { column, firstValue, limitTo, type Sql } from "./database.ts";
 import { isFreeing, kindIn } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
-import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
-import { type LifeRow, lifeColumns, readDocuments, SqliteView, toLife } from "./sqlite-view.ts";
+import { readEntries } from "./sqlite-entries.ts";
+import { headerColumns, headerLength, readHeaders, rowsOf, toHeader } from "./sqlite-header.ts";
+import { readDocuments, SqliteView, toLife, toTail } from "./sqlite-view.ts";
 
 const isBeginning = kindIn(({ life }) => life === "begins");
 const isEnd = kindIn(({ life }) => life === "ends");
@@ -29,7 +30,9 @@ const isNewest = (upTo: string): string =>
   `idx <= ${upTo} AND NOT EXISTS (SELECT 1 FROM entries WHERE name = made.name AND idx > made.idx AND idx <= ${upTo})`;
 
 type SizeRow = [start: number, count: number, bytes: number];
-type HeadRow = [...life: LifeRow, seq: Seq, bytes: number, timestamp: number];
+
+/** The headers of two rows: `made` has the state of a life, and `last` its end. */
+const headColumns = ["made", "last"].map((row) => headerColumns.replace(/\w+/g, `${row}.$&`)).join();
 
 /** The half of `SqliteStorage` that reads logs from the rows. `Storage` explains the methods. */
 export class SqliteReads {
@@ -47,7 +50,6 @@ export class SqliteReads {
     return readDocuments(this.sql, range);
   }
 
-  /** Throws `StorageError` for a damaged row. */
   batchEntries(range: BatchRange): readonly Entry[] {
     const page = takeWithin(this.#sizes(range), range, ([start, count, bytes]) => ({
       records: recordsFrom(range.from, { start, count }),
@@ -56,12 +58,9 @@ export class SqliteReads {
     const first = page[0];
     const last = page.at(-1);
     if (first === undefined || last === undefined) return [];
-    const query = `
-      SELECT ${entryColumns} FROM entries
-      WHERE log = ? AND ${isNoDocument} AND start BETWEEN ? AND ? AND idx <= ? AND count > 0
-      ORDER BY start`;
-    const rows = this.sql.exec(query, range.log, first[0], last[0], range.upTo).raw<EntryRow>();
-    return Array.from(rows, toEntry);
+    const batches = `
+      WHERE log = ? AND ${isNoDocument} AND start BETWEEN ? AND ? AND idx <= ? AND count > 0 ORDER BY start`;
+    return readEntries(this.sql, batches, range.log, first[0], last[0], range.upTo);
   }
 
   /**
@@ -86,24 +85,30 @@ export class SqliteReads {
   }
 
   hasVolumes(): boolean {
-    return firstValue(this.sql, "SELECT 1 FROM volumes LIMIT 1") !== null;
+    return (
+      firstValue(
+        this.sql,
+        "SELECT 1 FROM entries INDEXED BY entries_by_volume WHERE until IS NOT NULL LIMIT 1",
+      ) !== null
+    );
   }
 
   names({ prefix, after, limit, upTo }: NameRange): readonly string[] {
-    const query = `
-      SELECT name FROM entries AS made INDEXED BY entries_by_living_name
+    const living = `
+      AS made INDEXED BY entries_by_living_name
       WHERE ${isInRange} AND kind <> 'delete' AND ${isNewest("?4")}
       ORDER BY name ${limitTo(3)}`;
-    return column<string>(this.sql, query, prefix, after ?? "", limit, upTo);
+    return readHeaders(this.sql, living, prefix, after ?? "", limit, upTo).flatMap(({ name }) => name ?? []);
   }
 
   forkNames(source: LogId, limit: number, upTo: Index): readonly string[] {
-    const query = `
-      SELECT name FROM entries AS made
+    const forks = `
+      AS made
       WHERE log IN (SELECT DISTINCT log FROM entries WHERE source = ?1 AND idx <= ?3 ORDER BY log DESC ${limitTo(2)})
         AND name IS NOT NULL AND NOT ${isEnd} AND ${isNewest("?3")}`;
+    const states = readHeaders(this.sql, forks, source, limit, upTo);
     // There are at most `limit` names, so they are sorted here.
-    return column<string>(this.sql, query, source, limit, upTo).sort();
+    return states.flatMap(({ name }) => name ?? []).sort();
   }
 
   /**
@@ -112,15 +117,14 @@ export class SqliteReads {
    */
   heads(names: readonly string[], upTo: Index): readonly LogHead[] {
     const query = `
-      SELECT ${lifeColumns.replace(/\w+/g, "made.$&")}, last.start + last.count, last.bytes, last.timestamp
+      SELECT ${headColumns}
       FROM json_each(?1) AS asked
       CROSS JOIN entries AS made ON made.idx = (
         SELECT idx FROM entries WHERE name = asked.value AND idx <= ?2 ORDER BY idx DESC LIMIT 1)
       CROSS JOIN entries AS last ON last.idx = ${lastRowOf("made.log", "?2")}`;
-    const rows = this.sql.exec(query, JSON.stringify(names), upTo).raw<HeadRow>();
-    return Array.from(rows, ([idx, kind, log, name, state, seq, bytes, timestamp]) => ({
-      life: toLife([idx, kind, log, name, state]),
-      tail: { seq, bytes, timestamp },
+    return rowsOf(this.sql, query, JSON.stringify(names), upTo).map((row) => ({
+      life: toLife(toHeader(row)),
+      tail: toTail(toHeader(row.slice(headerLength))),
     }));
   }
 
@@ -182,10 +186,8 @@ export class SqliteReads {
   }
 
   swept(after: Index, limit: number, upTo: Index): readonly Life[] {
-    const query = `
-      SELECT ${lifeColumns} FROM entries AS made WHERE swept = 1 AND idx > ?1 AND ${isNewest("?3")}
-      ORDER BY idx ${limitTo(2)}`;
-    return Array.from(this.sql.exec(query, after, limit, upTo).raw<LifeRow>(), toLife);
+    const next = `AS made WHERE swept = 1 AND idx > ?1 AND ${isNewest("?3")} ORDER BY idx ${limitTo(2)}`;
+    return readHeaders(this.sql, next, after, limit, upTo).map(toLife);
   }
 }
 

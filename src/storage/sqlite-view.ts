@@ -1,18 +1,18 @@
 import { compareUtf8 } from "../log/bytes.ts";
 import { decodeLogState } from "../log/state-codec.ts";
-import type { LogId, Volume } from "../log/types.ts";
+import { type LogId, toSeq, type Volume } from "../log/types.ts";
 import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../log/view.ts";
 import type { Index } from "../raft/types.ts";
 import { type DocumentRange, StorageError } from "./contract.ts";
-import { column, firstRow, limitTo, type Sql } from "./database.ts";
+import { limitTo, type Sql, type SqlValue } from "./database.ts";
 import { toDocumentValue, toVolumeOf, traitsOf } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
-import { type EntryRow, entryColumns, toEntry } from "./sqlite-entries.ts";
+import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
+import { type Header, readHeader, readHeaders, rowsOf, toHeader } from "./sqlite-header.ts";
 
-/** The columns of a `ProducerBatch`. */
-const batchColumns = `idx AS "index", term, producer_epoch AS epoch, producer_seq AS seq, start, count, timestamp`;
+const lastOfLog = `WHERE idx = ${lastRowOf("?1", "?2")}`;
 
-const tailQuery = `SELECT start + count AS seq, bytes, timestamp FROM entries WHERE idx = ${lastRowOf("?1", "?2")}`;
+const lastOfDocument = `WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
 
 /** A view of the logs that reads only the rows up to `upTo`. */
 export class SqliteView implements LogView {
@@ -33,27 +33,29 @@ export class SqliteView implements LogView {
   }
 
   #newestLife(where: string, binding: string | LogId): Life | null {
-    const query = `SELECT ${lifeColumns} FROM entries WHERE ${where} AND idx <= ? ORDER BY idx DESC LIMIT 1`;
-    return Array.from(this.#sql.exec(query, binding, this.#upTo).raw<LifeRow>(), toLife)[0] ?? null;
+    const newest = `WHERE ${where} AND idx <= ? ORDER BY idx DESC LIMIT 1`;
+    const header = readHeader(this.#sql, newest, binding, this.#upTo);
+    return header && toLife(header);
   }
 
   forksOf(log: LogId): readonly LogId[] {
-    const query = "SELECT DISTINCT log FROM entries WHERE source = ? AND idx <= ?";
-    return column<LogId>(this.#sql, query, log, this.#upTo);
+    const states = readHeaders(this.#sql, "WHERE source = ? AND idx <= ?", log, this.#upTo);
+    return [...new Set(states.map((state) => state.log))];
   }
 
   tail(log: LogId): Tail {
-    const tail = firstRow<Tail>(this.#sql, tailQuery, log, this.#upTo);
-    if (tail === null) throw new StorageError("misuse", `log ${log} does not exist`);
-    return tail;
+    const last = readHeader(this.#sql, lastOfLog, log, this.#upTo);
+    if (last === null) throw new StorageError("misuse", `log ${log} does not exist`);
+    return toTail(last);
   }
 
   batchAt(log: LogId, seq: number): BatchMark | null {
-    const query = `
-      SELECT start, count, timestamp, bytes FROM entries
+    const before = `
       WHERE log = ? AND ${isNoDocument} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
-    const batch = firstRow<BatchMark>(this.#sql, query, log, seq, this.#upTo);
-    return batch === null || seq >= batch.start + batch.count ? this.#volumeAt(log, seq) : batch;
+    const batch = readHeader(this.#sql, before, log, seq, this.#upTo);
+    if (batch === null || seq >= batch.start + batch.count) return this.#volumeAt(log, seq);
+    const { start, count, timestamp, bytes } = batch;
+    return { start, count, timestamp, bytes };
   }
 
   #volumeAt(log: LogId, seq: number): BatchMark | null {
@@ -65,65 +67,67 @@ export class SqliteView implements LogView {
 
   /** Each volume of a log begins where the one before ends, or later. */
   volumes(log: LogId, from: number, limit: number): readonly Volume[] {
-    const query = `
-      SELECT ${entryColumns} FROM entries WHERE idx IN (
-        SELECT idx FROM volumes WHERE log = ?1 AND until > ?2 AND idx <= ?3 ORDER BY until ${limitTo(4)})
-      ORDER BY idx`;
-    const rows = this.#sql.exec(query, log, from, this.#upTo, limit).raw<EntryRow>();
-    return Array.from(rows, (row) => toVolumeOf(toEntry(row)));
+    const next = `WHERE log = ?1 AND until > ?2 AND +idx <= ?3 ORDER BY until ${limitTo(4)}`;
+    return readEntries(this.#sql, next, log, from, this.#upTo, limit).map(toVolumeOf);
   }
 
   lastBatch(log: LogId, producer: string, after = 0): ProducerBatch | null {
-    const query = `
-      SELECT ${batchColumns} FROM entries WHERE log = ? AND producer = ? AND +idx > ? AND idx <= ?
+    const newest = `
+      WHERE log = ? AND producer = ? AND +idx > ? AND idx <= ?
       ORDER BY producer_epoch DESC, producer_seq DESC LIMIT 1`;
-    return firstRow(this.#sql, query, log, producer, after, this.#upTo);
+    const header = readHeader(this.#sql, newest, log, producer, after, this.#upTo);
+    return header && toProducerBatch(header);
   }
 
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null {
-    const query = `
-      SELECT ${batchColumns} FROM entries
+    const newest = `
       WHERE log = ? AND producer = ? AND producer_epoch = ? AND producer_seq = ? AND idx <= ?
       ORDER BY idx DESC LIMIT 1`;
-    return firstRow(this.#sql, query, log, producer, epoch, seq, this.#upTo);
+    const header = readHeader(this.#sql, newest, log, producer, epoch, seq, this.#upTo);
+    return header && toProducerBatch(header);
   }
 
   document(log: LogId, key: string): Document | null {
-    const row = this.#documentRow(log, key);
+    const query = `SELECT ${entryColumns} FROM entries ${lastOfDocument}`;
+    const [row] = rowsOf(this.#sql, query, log, key, this.#upTo);
     return row === undefined ? null : toDocument(row);
   }
 
   documentChangedAt(log: LogId, key: string): number {
-    return this.#documentRow(log, key)?.[6] ?? 0;
-  }
-
-  #documentRow(log: LogId, key: string): DocumentRow | undefined {
-    const query = `SELECT ${documentColumns} FROM entries WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
-    const [row] = this.#sql.exec(query, log, key, this.#upTo).raw<DocumentRow>();
-    return row;
+    return readHeader(this.#sql, lastOfDocument, log, key, this.#upTo)?.timestamp ?? 0;
   }
 }
-
-export type LifeRow = [idx: Index, kind: string, log: LogId, name: string, state: ArrayBuffer];
-
-/** The columns of a `LifeRow`, in its order. */
-export const lifeColumns = "idx, kind, log, name, state";
 
 /** The life whose state is in this row. */
-export function toLife([index, kind, id, name, bytes]: LifeRow): Life {
-  const state = decodeLogState(new Uint8Array(bytes));
-  return { id, name, deleted: traitsOf(kind)?.life === "ends", state, index };
+export function toLife({ idx: index, kind, log: id, name, state }: Header): Life {
+  if (name === null || state === null)
+    throw new StorageError("misuse", `entry ${index} holds no state`, index);
+  return {
+    id,
+    name,
+    deleted: traitsOf(kind).life === "ends",
+    state: decodeLogState(new Uint8Array(state)),
+    index,
+  };
 }
 
-type DocumentRow = [...entry: EntryRow, key: string, timestamp: number];
+/** The end of the log whose last row this is. */
+export const toTail = ({ start, count, bytes, timestamp }: Header): Tail => ({
+  seq: toSeq(start + count),
+  bytes,
+  timestamp,
+});
 
-/** The columns of a `DocumentRow`, in its order. */
-const documentColumns = `${entryColumns}, key, timestamp`;
+function toProducerBatch(header: Header): ProducerBatch {
+  const { idx: index, term, producer_epoch: epoch, producer_seq: seq, start, count, timestamp } = header;
+  return { index, term, epoch, seq, start, count, timestamp };
+}
 
-/** Null for a removed document. Throws `StorageError` for a damaged row. */
-function toDocument([idx, term, kind, checksum, data, key, timestamp]: DocumentRow): Document | null {
-  const value = toDocumentValue(toEntry([idx, term, kind, checksum, data]));
-  return value === null ? null : { key, value, version: idx, timestamp };
+/** The document of a row with `entryColumns`. Null if the row removes it. */
+function toDocument(row: readonly SqlValue[]): Document | null {
+  const { idx: version, key, timestamp } = toHeader(row);
+  const value = toDocumentValue(toEntry(row));
+  return value === null || key === null ? null : { key, value, version, timestamp };
 }
 
 /** As `Storage.documents`. */
@@ -138,8 +142,9 @@ export function readDocuments(sql: Sql, range: DocumentRange): readonly Document
       if (document === null) range.onRemoved?.();
       else documents.push(document);
     }
-    if (rows.length < limit) break;
-    after = rows.at(-1)?.[5] ?? after;
+    const last = rows.at(-1);
+    if (last === undefined || rows.length < limit) break;
+    after = toHeader(last).key;
   }
   return documents;
 }
@@ -149,12 +154,12 @@ const firstKey = (isAfter: string): string =>
       AND key < ?2 || CAST(x'FF' AS TEXT) AND idx <= ?5)`;
 
 /** Steps from key to key, past their older versions. It meets a removed document only until compaction drops its last value. */
-function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: DocumentRange): DocumentRow[] {
+function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: DocumentRange): SqlValue[][] {
   const query = `
     WITH RECURSIVE keys (found) AS (
       SELECT ${firstKey(compareUtf8(after ?? "", prefix) >= 0 ? "key > ?3" : "key >= ?2")}
       UNION ALL
       SELECT ${firstKey("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(4)})
-    SELECT ${documentColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfDocument("?1", "found", "?5")}`;
-  return [...sql.exec(query, log, prefix, after ?? "", limit, upTo).raw<DocumentRow>()];
+    SELECT ${entryColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfDocument("?1", "found", "?5")}`;
+  return rowsOf(sql, query, log, prefix, after ?? "", limit, upTo);
 }

@@ -5,34 +5,20 @@ import type { Identity } from "../raft/configuration.ts";
 import { crc32c } from "../raft/crc32c.ts";
 import { type Persist, voidsMark } from "../raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../raft/types.ts";
-import {
-  type Boot,
-  type Checked,
-  type RowPlace,
-  type Storage,
-  StorageError,
-  type Write,
-} from "./contract.ts";
-import { type Database, firstRow, firstValue } from "./database.ts";
+import { type Boot, type RowPlace, type Storage, StorageError, type Write } from "./contract.ts";
+import { type Database, firstRow } from "./database.ts";
 import { removeDeadRows } from "./dead.ts";
-import { assertNoGap, hasLostRecords, lastIndexAfter, PLAIN, toLogEntry } from "./row.ts";
+import { assertNoGap, lastIndexAfter, toLogEntry } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
-import { CompactedRows, emptyAgain, readDeadBytes, withoutState } from "./sqlite-dead.ts";
-import {
-  type EntryRow,
-  entryColumns,
-  insertEntry,
-  intactEntry,
-  lastWithin,
-  readLastIndex,
-  readRaw,
-  toEntry,
-} from "./sqlite-entries.ts";
+import { CompactedRows, readDeadBytes } from "./sqlite-dead.ts";
+import { insertEntry, lastWithin, readEntries, readLastIndex } from "./sqlite-entries.ts";
+import { readHeader } from "./sqlite-header.ts";
 import {
   insertNode,
   readBoot,
-  readJudged,
+  readNode,
   updateHardState,
+  updateNode,
   updateSleep,
   updateSnapshot,
 } from "./sqlite-node.ts";
@@ -75,7 +61,11 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   start(): void {
-    this.sql.exec("UPDATE node SET phase = 'started'");
+    updateNode(this.sql, { phase: "started" });
+  }
+
+  markDamaged(reason: string): void {
+    this.sql.exec("UPDATE node SET damage = ?", reason);
   }
 
   transaction<T>(body: () => T): T {
@@ -114,100 +104,70 @@ export class SqliteStorage extends SqliteReads implements Storage {
   #truncate(from: Index): void {
     const query = `SELECT idx AS version, key FROM entries WHERE idx >= ? AND +key GLOB '${STEP_PREFIX}*'`;
     const steps = this.sql.exec<{ version: Index; key: string }>(query, from).toArray();
-    if (steps.length > 0) this.sql.exec("UPDATE node SET step_sum = step_sum - ?", sumOf(steps));
+    if (steps.length > 0) this.#addToStepSum(-sumOf(steps));
     this.sql.exec("DELETE FROM entries WHERE idx >= ?", from);
   }
 
   #insert(entry: Entry): void {
     const logged = toLogEntry(entry);
-    const { index } = entry;
-    const insertWith = (statement: string, ...bindings: readonly number[]): void =>
+    if (logged?.kind !== "document" || !logged.key.startsWith(STEP_PREFIX))
+      insertEntry(this.sql, entry, logged);
+    else
       this.#asOne(() => {
         insertEntry(this.sql, entry, logged);
-        this.sql.exec(statement, ...bindings);
+        this.#addToStepSum(sumOf([{ version: entry.index, key: logged.key }]));
       });
-    if (logged?.kind === "archive")
-      insertWith(
-        "INSERT INTO volumes (idx, log, until) VALUES (?, ?, ?)",
-        index,
-        logged.log,
-        logged.volume.until,
-      );
-    else if (logged?.kind === "document" && logged.key.startsWith(STEP_PREFIX))
-      insertWith("UPDATE node SET step_sum = step_sum + ?", sumOf([{ version: index, key: logged.key }]));
-    else insertEntry(this.sql, entry, logged);
+  }
+
+  #addToStepSum(change: number): void {
+    updateNode(this.sql, { step_sum: readNode(this.sql).step_sum + change });
   }
 
   /**
-   * The steps are found by columns that no entry's checksum covers. A node that missed a step would take the logs of another group
-   * for its own, and remove their volumes. So the steps have a checksum of their own.
+   * A row's checksum can't show that a search has missed the row. A node that missed a step would take the logs of another group
+   * for its own, and remove their volumes. So the steps together have a checksum too.
    */
   steps(): readonly Document[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);
     const log = this.view(upTo).life(GROUPS_LOG)?.id;
     const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
     const steps = log === undefined ? [] : this.documents({ ...range, log });
-    if (sumOf(steps) === firstValue(this.sql, "SELECT step_sum FROM node")) return steps;
-    throw new StorageError(
-      "damaged-entry",
-      "the steps of splits are not as they were written: replace this node",
-    );
+    if (sumOf(steps) === readNode(this.sql).step_sum) return steps;
+    throw new StorageError("damaged", "the steps of splits are not as they were written");
   }
 
   removeDead(rowsMax: number): boolean {
     return this.#asOne(() => {
-      const { judgedIndex, ...mark } = readJudged(this.sql);
-      const rows = new CompactedRows(this.sql, mark.index);
-      const judged = removeDeadRows(rows, this.view(mark.index), judgedIndex, mark, rowsMax);
-      if (judged > judgedIndex) this.sql.exec("UPDATE node SET judged_index = ?", judged);
-      return judged === mark.index;
+      const {
+        snapshot_index: index,
+        readable_index: readableIndex,
+        judged_index: before,
+      } = readNode(this.sql);
+      const rows = new CompactedRows(this.sql, index);
+      const judged = removeDeadRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
+      if (judged > before) updateNode(this.sql, { judged_index: judged });
+      return judged === index;
     });
   }
 
-  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked {
+  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index {
     const from = toIndex(after + 1);
     const last = lastWithin(this.sql, from, upTo, bytesMax, countMax);
-    const damaged = Array.from(readRaw(this.sql, from, last))
-      .filter((row) => intactEntry(row) === null)
-      .map(([idx]) => idx);
-    return { upTo: last, damaged: damaged.filter((index) => !emptyAgain(this.sql, index)) };
-  }
-
-  /**
-   * The copy is of the same entry if its checksum or its data matches the row: the other one may be damaged. A node that has
-   * compacted further may have removed the records of a batch that can still be read here.
-   */
-  repair(copy: Entry): boolean {
-    const { index, term, checksum, data } = copy;
-    const update = "UPDATE entries SET term = ?2, checksum = ?3, data = ?4 WHERE idx = ?1";
-    this.sql.exec(`${update} AND (checksum = ?3 OR data = ?4)`, index, term, checksum, data);
-    const isIntact = (): boolean =>
-      Array.from(readRaw(this.sql, index, index)).every((row) => intactEntry(row) !== null);
-    if (isIntact()) return true;
-    // The columns can show that it is the same batch, even if only one of the two nodes has dropped a replaced state from it.
-    const plain = withoutState(copy);
-    const logged = toLogEntry(plain);
-    if (logged?.kind !== PLAIN || hasLostRecords(plain)) return false;
-    const { log, start, count, bytes, records } = logged;
-    this.sql.exec(
-      `${update} AND kind = '${PLAIN}' AND (log, start, count, bytes) = (?5, ?6, ?7, ?8)`,
-      ...[index, term, plain.checksum, plain.data, log, start, count, bytes + records.length],
-    );
-    return isIntact();
+    this.#between(from, last);
+    return last;
   }
 
   /** This decodes nothing, because the data may be damaged. */
   placeOf(index: Index): RowPlace | null {
     const query = `
-      SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name,
-             coalesce((SELECT until FROM volumes WHERE idx = it.idx), iif(count > 0, start + count, NULL)) AS end
+      SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name
       FROM entries AS it WHERE idx = ?`;
     const row = firstRow<RowPlace | { name: null }>(this.sql, query, index);
     return row?.name === null ? null : row;
   }
 
   term(index: Index): Term | null {
-    return index === 0 ? 0 : firstValue<Term>(this.sql, "SELECT term FROM entries WHERE idx = ?", index);
+    return index === 0 ? 0 : (readHeader(this.sql, "WHERE idx = ?", index)?.term ?? null);
   }
 
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
@@ -218,18 +178,20 @@ export class SqliteStorage extends SqliteReads implements Storage {
 
   rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] {
     const last = from === to ? to : lastWithin(this.sql, from, to, bytesMax, countMax);
-    return Array.from(readRaw(this.sql, from, last), toEntry);
+    return this.#between(from, last);
   }
 
-  /** Throws `StorageError` for a damaged row. */
+  #between(from: Index, to: Index): readonly Entry[] {
+    return readEntries(this.sql, "WHERE idx BETWEEN ? AND ? ORDER BY idx", from, to);
+  }
+
   configuration(upTo: Index): Entry | null {
-    const query = `SELECT ${entryColumns} FROM entries WHERE kind = 'configuration' AND idx <= ? ORDER BY idx DESC LIMIT 1`;
-    const [row] = this.sql.exec(query, upTo).raw<EntryRow>();
-    return row === undefined ? null : toEntry(row);
+    const newest = "WHERE kind = 'configuration' AND idx <= ? ORDER BY idx DESC LIMIT 1";
+    return readEntries(this.sql, newest, upTo)[0] ?? null;
   }
 
   deadBytes(upTo: Index): number {
-    return readDeadBytes(this.sql, this.view(upTo), readJudged(this.sql).judgedIndex, upTo);
+    return readDeadBytes(this.sql, this.view(upTo), readNode(this.sql).judged_index, upTo);
   }
 }
 

@@ -39,11 +39,11 @@ export class WriteBehind implements Storage {
   readonly size: Storage["size"] = () => this.#current.size();
   readonly prepare: Storage["prepare"] = (...args) => this.#current.prepare(...args);
   readonly start: Storage["start"] = () => this.#current.start();
+  readonly markDamaged: Storage["markDamaged"] = (...args) => this.#current.markDamaged(...args);
   readonly transaction: Storage["transaction"] = (body) => this.#current.transaction(body);
   readonly write: Storage["write"] = (...args) => this.#current.write(...args);
   readonly removeDead: Storage["removeDead"] = (...args) => this.#current.removeDead(...args);
   readonly check: Storage["check"] = (...args) => this.#current.check(...args);
-  readonly repair: Storage["repair"] = (...args) => this.#current.repair(...args);
   readonly placeOf: Storage["placeOf"] = (...args) => this.#current.placeOf(...args);
   readonly lastFreeing: Storage["lastFreeing"] = (...args) => this.#current.lastFreeing(...args);
   readonly deadBytes: Storage["deadBytes"] = (...args) => this.#current.deadBytes(...args);

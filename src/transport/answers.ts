@@ -27,6 +27,7 @@ const answerKinds = {
   found: ["found"],
   salvage: ["salvaged"],
   "salvage-part": ["salvaged-part"],
+  join: ["joined"],
   query: ["result"],
 } as const satisfies Readonly<Record<Request["kind"], readonly Answer["kind"][]>>;
 

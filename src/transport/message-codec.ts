@@ -12,13 +12,17 @@ import {
   unpack,
 } from "../log/packed.ts";
 import { entryKinds, type Message } from "../raft/messages.ts";
-import type { Entry } from "../raft/types.ts";
+import type { Entry, Fault } from "../raft/types.ts";
 
 type Layouts = { readonly [M in Message as M["type"]]: Layout<Omit<M, "type" | "from" | "to" | "term">> };
 
 const number = toNatural;
 const index = toRaftIndex;
 const flag: Codec<boolean> = { write: Number, read: (field) => field === 1 };
+const fault: Codec<Fault> = {
+  write: (given) => Number(given === "damaged"),
+  read: (field) => (field === 1 ? "damaged" : "storage-lost"),
+};
 const entries = listOf({ write: fromEntry, read: toEntry });
 
 /**
@@ -71,6 +75,7 @@ const layouts: Layouts = {
   },
   InstallSnapshotResponse: { prevIndex: index, commitIndex: index },
   Removed: {},
+  Faulty: { fault },
 };
 
 const types = Object.keys(layouts) as Message["type"][];

@@ -37,6 +37,7 @@ export type Request = Carried &
     | FoundRequest
     | SalvageRequest
     | SalvagePartRequest
+    | JoinRequest
     | QueryRequest
   );
 
@@ -108,6 +109,23 @@ export interface FoundRequest {
   /** The old group's present members, and one of its committed entries. */
   readonly members: Origin["members"];
   readonly index: Index;
+}
+
+/**
+ * A leader prepares and starts a node, before it adds that node to its group. An empty node first answers with a `nonce` of its
+ * instance, and the leader asks again with it. So a late call can't set up a member again that has voted and lost its storage.
+ */
+export interface JoinRequest {
+  readonly kind: "join";
+  readonly identity: Identity;
+  readonly nonce?: string;
+}
+
+/** `isJoined` is false if the node wants to see its `nonce` first, has another identity, or is damaged. */
+export interface JoinAnswer {
+  readonly kind: "joined";
+  readonly isJoined: boolean;
+  readonly nonce?: string;
 }
 
 /** A query, which any node answers from its own rows. */
@@ -190,8 +208,6 @@ export interface RowsQuery {
   /** Stop before the row that exceeds this many bytes of data. Returns at least one row, if there is one. */
   readonly bytesMax: number;
   readonly countMax: number;
-  /** Another member needs a copy of a row. It gets it also from a node that does not know its slots. */
-  readonly isRepair?: true;
 }
 
 /** The rows after an index that the new group of the split at a slot needs. */
@@ -249,6 +265,7 @@ export type Answer = Mapped &
     | FoundAnswer
     | Salvaged
     | SalvagedPart
+    | JoinAnswer
     | QueryAnswer
     | Failure
   );
@@ -497,7 +514,7 @@ export const failureReasons = [
   "too-many-readers",
   /** A read was not confirmed in time. */
   "timeout",
-  /** This node's copy of the records is damaged. Another node's copy may be intact. */
+  /** This node can't find the records in its rows. Another node may. */
   "unreadable",
   /** The records are in the archive, which can't be read now. */
   "archive-unavailable",

@@ -36,6 +36,8 @@ export interface Status {
   readonly cuts?: readonly Cut[];
   /** A member has told the node that it was removed. Its own configuration may not show that. Or a new group's node will never be born. */
   readonly isRemoved?: true;
+  /** What the node has found wrong with its storage. It takes no part any more. */
+  readonly damage?: string;
   /** Absent: no split is under way. */
   readonly split?: SplitStatus;
   /** Only a leader reports it. Absent: the group is over no mark, or will split. */
@@ -127,8 +129,6 @@ export interface MemberMeasures {
   readonly leaderlessMs: number;
   readonly lostCalls: Counts;
   readonly snapshotSegments: number;
-  readonly damagedRows: number;
-  readonly repairedRows: number;
   readonly brokenInvariants: number;
   readonly storageDeadBytes: number;
   readonly storageLimitBytes: number;

@@ -3,6 +3,7 @@ import type {
   ClusterMember,
   ClusterStatus,
   GroupSummary,
+  MemberReplacement,
 } from "../client/cluster-status.ts";
 import { overloadText, stuckText } from "./splits.ts";
 import { count, visible } from "./text.ts";
@@ -111,6 +112,12 @@ export function troubleOf(group: Group, elections = 0): Health | null {
   );
 }
 
+/** What the cluster has done by itself about a faulty member. It lacks the time and the full stop. */
+export function replacementText({ node, fault, by, state }: MemberReplacement): string {
+  const step = { running: "is taking", done: "took", failed: "failed to take" }[state];
+  return `Node ${node} ${fault === "damaged" ? "was damaged" : "lost its storage"}, and node ${by} ${step} its place`;
+}
+
 /** What it means that these subscriptions have stopped. */
 export function stoppedText(subscriptions: readonly string[]): string {
   return `Their workers make no progress, so only new records wake these subscriptions: ${subscriptions.join(", ")}.`;
@@ -198,38 +205,35 @@ function stopped({ configuration, leader, members, storageLost }: Group): Health
   return { level: "down", text: `There is no leader, and the storage of ${named(full)} is nearly full.` };
 }
 
-/** What to do if `needed` of the silent members must come back. A node that has lost its storage never comes back. */
+/** What to do if `needed` of the silent members must come back. A faulty node never comes back. */
 function wayBack(silent: readonly ClusterMember[], needed: number): string {
-  const hopeful = silent.filter((member) => !hasLostStorage(member));
+  const hopeful = silent.filter((member) => !isFaulty(member));
   const salvage = "see `--salvage` in `timberline backup --help`";
   if (hopeful.length >= needed)
     return `Wait for ${named(hopeful)}; only if ${hopeful.length === 1 ? "it is" : "they are"} lost for good, ${salvage}.`;
-  return `The storage of ${named(silent.filter(hasLostStorage))} is lost, so waiting does not help: ${salvage}.`;
+  return `The storage of ${named(silent.filter(isFaulty))} is lost or damaged, so waiting does not help: ${salvage}.`;
 }
 
 function weakened({ configuration, members, split, overload }: Group): Health | null {
   const waiting = members.filter(isUnstarted);
-  const empty = members.filter(hasLostStorage);
+  const faulty = members.filter(isFaulty);
   const missing = members.filter((member) => !isThere(member));
   const behind = members.filter(({ lag = 0 }) => lag > lagMax);
   const full = nearlyFull(members);
   const damaged = members.filter(({ corruptEntries = 0 }) => corruptEntries > 0);
-  const unrepaired = members.filter(({ damagedRows = 0 }) => damagedRows > 0);
   const text = [
     full.length > 0 &&
       `It serves, but the storage of ${named(full)} is nearly full. Delete or trim logs now, before it stops.`,
-    empty.length > 0 &&
-      `It serves, but the storage of ${named(empty)} is lost. Replace it now: \`timberline members replace ${empty[0]?.id}\`.`,
+    faulty.length > 0 &&
+      `It serves, but the storage of ${named(faulty)} is lost or damaged. The cluster replaces such a node by itself, once it is awake and does not split.`,
     missing.length > 0 &&
       `It serves, but ${named(missing)} can't be reached. If that lasts: \`timberline members replace ${missing[0]?.id}\`.`,
     waiting.length > 0 &&
       `It serves, but ${told(waiting, "has", "have")} not started. If that lasts: \`timberline members replace ${waiting[0]?.id}\`.`,
     configuration?.state !== "stable" &&
       "It serves. Its members are changing: the new ones receive the log, and count once they have all of it.",
-    unrepaired.length > 0 &&
-      `It serves, but ${told(unrepaired, "has damaged rows, and waits", "have damaged rows, and wait")} for copies of others. If that lasts, see "Damaged entries" in docs/guides/incidents.md.`,
     damaged.length > 0 &&
-      `It serves, but ${named(damaged)} had damaged entries. If that happens again: \`timberline members replace ${damaged[0]?.id}\`.`,
+      `It serves, but ${named(damaged)} received damaged entries, and dropped them. If that happens again, replace the leader.`,
     members.some(({ archiveFailing }) => archiveFailing) &&
       "It serves, but calls to the archive fail, so old records may be unreadable. The Worker's log says why.",
     behind.length > 0 &&
@@ -281,8 +285,7 @@ export function storageShare({ storageBytes, storageLimitBytes }: ClusterMember)
   return storageBytes / storageLimitBytes;
 }
 
-/** A learner does not count: it has no storage yet. */
-const hasLostStorage = ({ state, part }: ClusterMember): boolean => state === "absent" && part !== "learner";
+const isFaulty = ({ state }: ClusterMember): boolean => state === "absent" || state === "damaged";
 
 const isUnstarted = ({ state }: ClusterMember): boolean => state === "prepared";
 

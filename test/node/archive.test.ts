@@ -1,12 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { ITEM_BYTES } from "../../src/log/documents.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
 import { createCommand, plainSettings } from "../../src/log/state.ts";
-import { type Command, toSeq } from "../../src/log/types.ts";
+import type { Command } from "../../src/log/types.ts";
 import type { LogView } from "../../src/log/view.ts";
 import type { ArchiveOptions } from "../../src/node/archive/archiver.ts";
-import { Node } from "../../src/node/node.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Answer, Page, PageQuery, PageStart } from "../../src/transport/protocol.ts";
@@ -264,40 +262,6 @@ describe("damaged bytes in the archive", () => {
     expect(logged).toHaveBeenCalled();
     logged.mockRestore();
   });
-});
-
-it("a damaged row of any kind stops no chore of the leader, which goes on with the other logs", () => {
-  const logged = vi.spyOn(console, "error").mockReturnValue();
-  const retained = { settings: { ...plainSettings, retention: { ageMs: 1e9, bytes: 1e9, records: null } } };
-  const subscription = { name: SUBSCRIPTIONS_LOG, key: `${SUBSCRIPTION_PREFIX}x`, value: Uint8Array.of(1) };
-  const commands: readonly Command[] = [
-    createCommand(SUBSCRIPTIONS_LOG),
-    { kind: "document", ...subscription, expectedVersion: null },
-    createCommand("a", retained),
-    ...batches("a", 20),
-    { kind: "trim", name: "a", before: toSeq(3) },
-  ];
-  const split = { groupsMax: 2, writesPerSecond: 1e9, afterMs: 0 };
-  for (const rows of ["kind = 'archive'", "kind = 'document'", "kind <> 'archive' AND log IS NOT NULL"]) {
-    const cluster = new Archived(commands).rest();
-    const { host } = cluster.leader;
-    host.database.sql.exec(`UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE ${rows}`);
-    // The new instance is half full, so it weighs its logs too.
-    const storageBytesMax = 1.9 * host.database.sql.databaseSize;
-    cluster.leader.node = new Node(host, {
-      ...plainOptions,
-      tailEntries: 1,
-      archive,
-      split,
-      storageBytesMax,
-    });
-    cluster.leader.lead(2);
-    for (const command of [createCommand("b"), ...batches("b", 20)]) cluster.do(command);
-    host.pass(archive.patrolMs);
-    expect(cluster.rest().archived("b"), rows).toBe(24);
-    expect(cluster.leader.node.measures?.damagedRows).toBeGreaterThan(0);
-  }
-  logged.mockRestore();
 });
 
 describe("an object that no entry is about", () => {

@@ -26,6 +26,8 @@ export class FakeHost implements Host {
   /** What the deliverer was told. A test decides whether it was heard. */
   readonly told: { readonly names: readonly string[] | null; readonly heard: (isHeard: boolean) => void }[] =
     [];
+  /** The nodes that the witness was told of. */
+  readonly witnessed: NodeId[] = [];
   /** What waits for the disk. */
   readonly syncs: (() => void)[] = [];
   /** When the alarm rings, ms; null when it is not set. */
@@ -52,6 +54,10 @@ export class FakeHost implements Host {
 
   ask(_to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
     this.forward(0, request, timeoutMs, answer);
+  }
+
+  witness(id: NodeId): void {
+    this.witnessed.push(id);
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {

@@ -321,14 +321,14 @@ describe("a tail ends", () => {
     expect([quick.seqs, quick.ended]).toEqual([upTo(6), null]);
   });
 
-  it("where this node's copy is damaged, and others go on", () => {
+  it("where this node can't find the records, and others go on", () => {
     append();
     append();
     const { storage } = leader.host;
     const read = storage.batchEntries.bind(storage);
     vi.spyOn(storage, "batchEntries").mockImplementation((range) => {
       if (range.from > 0) return read(range);
-      throw new StorageError("damaged-entry", "entry 3 is damaged", toIndex(3));
+      throw new StorageError("unreadable", "record 0 is in no row");
     });
     vi.spyOn(console, "error").mockImplementation(() => {});
     const [hurt, whole] = [listen(), listen({ next: toSeq(1) })];

@@ -1,9 +1,10 @@
+import type { ObjectStore } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
 import type { NodeOptions } from "../../src/node/options.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import type { Answer, NodeAddress, Request } from "../../src/transport/protocol.ts";
-import { answersOf, FakeHost } from "./fake-host.ts";
+import { FakeHost } from "./fake-host.ts";
 import type { MemoryBucket } from "./memory-bucket.ts";
 
 /** How far the clocks move in one step, ms. */
@@ -19,9 +20,31 @@ class Host extends FakeHost {
     super();
     this.#name = name;
     this.#fleet = fleet;
-    this.archive = fleet.archive;
+    this.archive = fleet.archive && this.#guarding(fleet.archive);
     this.pass(elapsedMs);
     this.node = new Node(this, fleet.options);
+  }
+
+  /** Runs an event. As in a Durable Object, a node that finds damage starts again. False: it did. */
+  guard(event: () => void): boolean {
+    try {
+      event();
+      return true;
+    } catch (error) {
+      if (!this.node.noteDamage(error)) throw error;
+      this.#fleet.restart(this.#name);
+      return false;
+    }
+  }
+
+  #guarding(bucket: ObjectStore): ObjectStore {
+    return {
+      put: (name, bytes, done) => bucket.put(name, bytes, () => this.guard(done)),
+      get: (name, offset, length, done) =>
+        bucket.get(name, offset, length, (bytes) => this.guard(() => done(bytes))),
+      list: (after, done) => bucket.list(after, (names) => this.guard(() => done(names))),
+      remove: (names, done) => bucket.remove(names, (isDone) => this.guard(() => done(isDone))),
+    };
   }
 
   /** Lower numbers campaign first. */
@@ -104,7 +127,8 @@ export class Fleet {
   }
 
   carry(from: string, to: string, arrive: (node: Node) => void): void {
-    const go = () => this.#calls.push(() => this.passes(from, to) && arrive(this.node(to)));
+    const go = () =>
+      this.#calls.push(() => this.passes(from, to) && this.host(to).guard(() => arrive(this.node(to))));
     if (this.latencyMs === 0 || from.at(-1) === to.at(-1)) go();
     else this.host(from).after(this.latencyMs, go);
   }
@@ -121,17 +145,28 @@ export class Fleet {
     this.#hosts.delete(name);
   }
 
-  /** Asks a node, and lets time pass until it answers. */
-  ask(name: string, request: Request): Answer {
-    const answers = answersOf(this.node(name), request);
-    this.until(() => answers.length > 0);
-    return answers[0] as Answer;
+  /** Changes the database of a node behind its back. */
+  damage(name: string, statement: string, ...bindings: readonly (string | number)[]): void {
+    const { database } = this.host(name);
+    database.sql.exec(statement, ...bindings);
+    database.markDurable(database.written);
+  }
+
+  /** Asks a node, and lets time pass until it answers or starts again. */
+  ask(name: string, request: Request, timeoutMs = 5_000, mayHandOn = true): Answer {
+    const node = this.node(name);
+    const answers: Answer[] = [];
+    this.host(name).guard(() =>
+      node.request(request, timeoutMs, mayHandOn, (answer) => answers.push(answer)),
+    );
+    this.until(() => answers.length > 0 || this.node(name) !== node);
+    return answers[0] ?? { kind: "failure", reason: "outcome-unknown", leader: null };
   }
 
   /** Lets calls arrive and time pass until `isReached`, which is checked after each call. Throws after a minute. */
   until(isReached: () => boolean): void {
     for (const end = this.#elapsedMs + 60_000; !isReached(); ) {
-      for (const host of this.#hosts.values()) host.flush();
+      for (const host of this.#hosts.values()) host.guard(() => host.flush());
       this.archive?.settle();
       const call = this.#calls.shift();
       if (call !== undefined) call();
@@ -148,10 +183,10 @@ export class Fleet {
   #step(): void {
     this.#elapsedMs += stepMs;
     for (const host of [...this.#hosts.values()]) {
-      host.pass(stepMs);
+      host.guard(() => host.pass(stepMs));
       if (host.alarmAt === null || host.alarmAt > host.now()) continue;
       host.alarmAt = null;
-      host.node.alarm();
+      host.guard(() => host.node.alarm());
     }
   }
 }

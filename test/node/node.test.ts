@@ -3,7 +3,6 @@ import { createCommand, plainSettings } from "../../src/log/state.ts";
 import type { Command } from "../../src/log/types.ts";
 import { newestFormat } from "../../src/raft/format.ts";
 import { toIndex } from "../../src/raft/types.ts";
-import { StorageError } from "../../src/storage/contract.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { between } from "../raft/harness/messages.ts";
 import { appendTo } from "../storage/fixture.ts";
@@ -172,23 +171,6 @@ describe("an object that was superseded by another life of it", () => {
     supersede(follower);
     expect(hear).toThrow("superseded");
     expect(replies).toHaveLength(1);
-  });
-});
-
-describe("a damaged row", () => {
-  it("fails the reads that need it, and nothing else", () => {
-    const leader = new Leader([1]);
-    leader.run(create);
-    leader.run(append());
-    const { storage } = leader.host;
-    const { batchEntries } = storage;
-    storage.batchEntries = () => {
-      throw new StorageError("damaged-entry", "entry 3 is damaged", toIndex(3));
-    };
-    expect(leader.run(page({ at: "earliest" }))).toMatchObject({ kind: "failure", reason: "unreadable" });
-    storage.batchEntries = batchEntries;
-    expect(leader.run(append())).toMatchObject({ outcome: { start: 1 } });
-    expect(leader.run(page({ at: "earliest" }))).toMatchObject({ result: { next: 2 } });
   });
 });
 

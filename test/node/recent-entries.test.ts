@@ -33,7 +33,7 @@ it("answers as the storage behind it does, whatever was written, truncated, and 
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 20 }), fc.nat(2_000_000), (steps, bytesMax) => {
       const storage = begun(memoryStorage());
-      const recent = new RecentEntries(storage, (read) => read());
+      const recent = new RecentEntries(storage);
       let last = 0;
       for (const [at, { drop, sizes }] of steps.entries()) {
         const start = drop > 0 ? Math.max(0, last - drop) : last;
@@ -76,7 +76,7 @@ it.each([
       return storage.entries(...range);
     },
   };
-  const recent = new RecentEntries(counting, (read) => read());
+  const recent = new RecentEntries(counting);
   for (let index = 1; index <= 60; index++) {
     const written = persist({ append: [entryOf(index, 1, 100_000)] });
     storage.write(written);

@@ -1,6 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { splitsIn } from "../../src/log/splits.ts";
-import { createCommand } from "../../src/log/state.ts";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
 import type { Pulled, Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
@@ -10,7 +8,7 @@ import {
   asking,
   batch,
   cuts,
-  damage,
+  damageAt,
   described,
   doing,
   filled,
@@ -25,6 +23,8 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
+
+beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
 describe("a new node", () => {
   test("that has lost its storage is not born again by a late call, because it may have voted", () => {
@@ -57,30 +57,32 @@ describe("a new node", () => {
   });
 });
 
-test.each([
-  ["log", "log = log + 64"],
-  ["name", `name = '${otherLow}'`],
-])("a wrong column `%s` at an old follower makes no new node miss a record", (_, change) => {
-  const fleet = filled();
-  const { database } = fleet.host("main/2");
-  database.sql.exec(`UPDATE entries SET ${change} WHERE name = ?`, high);
-  database.markDurable(database.written);
-  fleet.restart("main/2");
-  split(fleet);
-  for (const node of newNodes)
-    expect(fleet.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
-});
+test.each(["log = log + 64", `name = '${otherLow}'`])(
+  "an old follower with `%s` gives a new node no wrong page",
+  (change) => {
+    const fleet = filled();
+    splitWithout(fleet, newNodes);
+    fleet.pass(100);
+    fleet.damage("main/2", `UPDATE entries SET ${change} WHERE name = ?`, high);
+    const pull = { kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 9_000 } as const;
+    expect(fleet.ask("main/2", asking(pull, "local"))).toMatchObject({ kind: "failure" });
+    expect(damageAt(fleet, "main/2")).toBeDefined();
+    fleet.passes = () => true;
+    fleet.until(() => stepOf(fleet) === undefined);
+    for (const node of newNodes)
+      expect(fleet.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
+  },
+);
 
 test.each([
   ["all members answer", 0],
   ["only that follower answers at first", 3_000],
-])("a record that a follower has compacted by mistake is missing at only one new follower if %s", (_, ms) => {
+])("a record that a follower has lost unnoticed is missing at only one new follower if %s", (_, ms) => {
   const fleet = filled();
-  const lastBatch = "idx = (SELECT max(idx) FROM entries)";
-  const wrong = `UPDATE entries SET log = (SELECT log FROM entries WHERE name = ?) WHERE ${lastBatch}`;
-  fleet.host("main/2").database.sql.exec(wrong, low);
+  const lastBatch = fleet.node("main/2").status()?.lastIndex ?? 0;
   fleet.ask("main/1", doing({ kind: "delete", name: low }));
   fleet.pass(15_000);
+  fleet.damage("main/2", "DELETE FROM entries WHERE idx = ?", lastBatch);
   for (const node of newNodes) {
     const host = fleet.host(node);
     const [ask, until] = [host.ask.bind(host), host.now() + ms];
@@ -155,129 +157,60 @@ test.each<[string, (page: Pulled) => Partial<Pulled>]>([
   expect(fleet.ask("main~8/1", described(high))).toMatchObject({ result: { tail: 3 } });
 });
 
-test("a split reads only so many large states for a page, and the new group clears the rows that it gets too many", () => {
-  const fleet = filled({ ...options, appendBytesMax: 2_000_000, uncommittedBytesMax: 2_000_000 });
-  const names = Array.from({ length: 10 }, (_, at) => `${low}~${at}`);
-  const { count, records } = appendTo(low, { bytes: 1_000_000 });
-  for (const name of names) fleet.ask("main/1", doing(createCommand(name, { batch: { count, records } })));
-  for (const name of names) fleet.ask("main/1", doing(appendTo(name)));
-  const appendsAt = (node: string) =>
-    fleet.host(node).database.sql.exec("SELECT count(*) AS n FROM entries WHERE kind = 'append'").one().n;
-  fleet.ask("main/1", { kind: "split" });
-  fleet.until(() => isBorn(fleet, "main~8/2"));
-  expect(appendsAt("main~8/2")).toBe(4);
-  fleet.pass(5_000);
-  expect(newNodes.map(appendsAt)).toEqual([3, 3, 3]);
-});
-
-describe("a node with a damaged row of a step", () => {
-  beforeEach(() => void vi.spyOn(console, "error").mockImplementation(() => {}));
-  afterEach(() => void vi.restoreAllMocks());
-
-  test("serves no log, but counts for the majority, and is repaired by a peer", () => {
+describe("a node that has a step damaged or hidden", () => {
+  function splitOnce(): Fleet {
     const fleet = filled();
     split(fleet);
     fleet.pass(1_000);
-    damage(fleet, "main/2", "split");
-    const { forward } = fleet.host("main/2");
-    fleet.host("main/2").forward = (...[to, request, ms, answer]) =>
-      request.kind === "query" ? answer(null) : forward.call(fleet.host("main/2"), to, request, ms, answer);
-    fleet.passes = (from, to) => from !== "main/3" && to !== "main/3";
-    expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
-    for (const request of [described(low), described(high)])
-      expect(fleet.ask("main/2", request)).toMatchObject({ reason: "unreadable" });
-    fleet.host("main/2").forward = forward;
-    fleet.pass(10_000);
-    fleet.ask("main/1", batch(low, 4));
-    fleet.until(() => fleet.node("main/2").measures?.repairedRows === 1);
-    expect(fleet.ask("main/2", described(high))).toMatchObject({ reason: "moved", cuts });
-  });
-
-  test("takes no record of a moved log as the leader, and serves again once it is repaired", () => {
-    const fleet = filled();
-    split(fleet);
-    fleet.pass(1_000);
-    damage(fleet, "main/1", "planned");
-    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "unreadable" });
-    fleet.until(() => fleet.node("main/1").measures?.repairedRows === 1);
-    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
-    expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
-  });
+    return fleet;
+  }
 
   test.each([
+    "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE 'g#%:planned'",
     "UPDATE entries SET name = 'other' WHERE name = '_groups'",
     "UPDATE entries SET log = log + 64 WHERE name = '_groups'",
     "UPDATE entries SET log = log + 64 WHERE key LIKE 'g#%:cleared'",
     "UPDATE entries SET key = 'g#32768:cancelled' WHERE key LIKE 'g#%:cleared'",
     "UPDATE entries SET removes = 1 WHERE key LIKE 'g#%:split'",
     "DELETE FROM entries WHERE key LIKE 'g#%:released'",
-  ])("claims no slot and plans no split as the leader, and can hand over, after `%s`", (statement) => {
-    const fleet = filled();
-    split(fleet);
-    fleet.pass(1_000);
-    const { database } = fleet.host("main/1");
-    database.sql.exec(statement);
-    database.markDurable(database.written);
+  ])("takes no record of a moved log as the leader, and another one leads, after `%s`", (statement) => {
+    const fleet = splitOnce();
+    fleet.damage("main/1", statement);
     fleet.restart("main/1");
-    expect(fleet.node("main/1").replica?.slots).toEqual({ from: 0, until: 0 });
-    expect(fleet.node("main/1").measures?.damagedRows).toBe(1);
-    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "unreadable" });
-    expect(fleet.ask("main/1", { kind: "split" })).not.toMatchObject({ kind: "split" });
-    fleet.ask("main/1", { kind: "transfer", to: 2 });
+    expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "not-leader" });
     fleet.until(() => fleet.node("main/2").status()?.role === "leader");
     expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
     expect(fleet.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
   });
 
   test.each(["log = log + 64", "name = 'other'"])(
-    "writes no step after `%s` for the log of the steps, while it leads",
+    "writes no step after `%s` for the log of the steps",
     (change) => {
-      const fleet = filled();
-      split(fleet);
-      fleet.pass(1_000);
-      fleet.host("main/1").database.sql.exec(`UPDATE entries SET ${change} WHERE name = '_groups'`);
+      const fleet = splitOnce();
+      const { lastIndex } = fleet.node("main/1").status() ?? {};
+      fleet.damage("main/1", `UPDATE entries SET ${change} WHERE name = '_groups'`);
       expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "failure" });
-      fleet.pass(1_000);
-      expect(splitsIn(fleet.host("main/2").storage.steps())).toMatchObject([{ at: 0x8000 }]);
+      expect(fleet.node("main/1").status()).toMatchObject({ lastIndex, damage: expect.any(String) });
     },
   );
 
-  test("gives no rows to a new node or an added member, because they could not tell that a step is missing", () => {
-    const fleet = filled();
-    split(fleet);
-    fleet.pass(1_000);
+  const hidden = "DELETE FROM entries WHERE key = 'g#32768:cleared'";
+
+  test("gives no rows to a new node, which could not tell that a step is missing", () => {
+    const fleet = splitOnce();
     fleet.passes = (_, to) => !to.startsWith("main~4");
     fleet.ask("main/1", { kind: "split" });
     fleet.pass(100);
-    for (const node of ["main/1", "main/2"])
-      fleet.host(node).database.sql.exec("DELETE FROM entries WHERE key = 'g#32768:cleared'");
+    fleet.damage("main/2", hidden);
     const pull = { kind: "pull", at: 0x4000, after: toIndex(0), bytesMax: 1_000 } as const;
-    expect(fleet.ask("main/2", asking(pull))).toMatchObject({ reason: "unreadable" });
-    expect(() => grow(fleet, "main/1", [4])).toThrow();
-    expect(fleet.node("main/4").status()?.lastIndex).toBe(0);
+    expect(fleet.ask("main/2", asking(pull))).toMatchObject({ kind: "failure" });
   });
 
-  test("gives a peer the copy of another step, so that the two repair each other", () => {
-    const fleet = filled();
-    split(fleet);
-    fleet.pass(1_000);
-    fleet.wipe("main/3");
-    damage(fleet, "main/1", "released");
-    damage(fleet, "main/2", "cleared");
-    fleet.ask("main/1", described(low));
-    fleet.until(() => ["main/1", "main/2"].every((node) => fleet.node(node).measures?.repairedRows === 1));
-    expect(fleet.ask("main/2", described(low))).toMatchObject({ result: { tail: 3 } });
-  });
-
-  test("sets no alarm in the past if it has no peer that could repair it", () => {
-    const fleet = filled();
-    split(fleet);
-    fleet.ask("main/1", { kind: "members", change: { add: [], remove: [2, 3], expectedIndex: null } });
-    fleet.pass(3_000);
-    damage(fleet, "main/1", "planned");
-    expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ reason: "unreadable" });
-    fleet.pass(3_000);
-    const host = fleet.host("main/1");
-    expect(host.alarmAt).toBeGreaterThan(host.now());
+  test("gives no snapshot to an added member", () => {
+    const fleet = splitOnce();
+    fleet.damage("main/1", hidden);
+    grow(fleet, "main/1", [4], "main/2");
+    expect(damageAt(fleet, "main/1")).toBeDefined();
+    expect(fleet.node("main/4").status()).toMatchObject({ cuts });
   });
 });

@@ -57,16 +57,11 @@ export function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
   fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
 }
 
-/** Damages the row of a step at a node, which then starts again. */
-export function damage(fleet: Fleet, node: string, step: string): void {
-  const { database } = fleet.host(node);
-  database.sql.exec("UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE ?", `g#%:${step}`);
-  database.markDurable(database.written);
-  fleet.restart(node);
-}
+/** What a node has found wrong with its storage, if anything. */
+export const damageAt = (fleet: Fleet, node: string) => fleet.node(node).status()?.damage;
 
-/** Adds nodes to the group of a leader, and waits until they are voters. */
-export function grow(fleet: Fleet, leader: string, ids: readonly number[]): void {
+/** Adds nodes to the group of a leader, and waits until `observer` sees them as voters. */
+export function grow(fleet: Fleet, leader: string, ids: readonly number[], observer = leader): void {
   const status = fleet.node(leader).status();
   if (status === null) throw new Error(`${leader} belongs to no cluster`);
   const { identity, configuration, configurationIndex } = status;
@@ -78,6 +73,6 @@ export function grow(fleet: Fleet, leader: string, ids: readonly number[]): void
   }
   const add = ids.map((id) => ({ id, region: "weur" }));
   fleet.ask(leader, { kind: "members", change: { add, remove: [], expectedIndex: null } });
-  fleet.until(() => ids.every((id) => fleet.node(leader).configuration?.voters.includes(id)));
+  fleet.until(() => ids.every((id) => fleet.node(observer).configuration?.voters.includes(id)));
   fleet.pass(100);
 }

@@ -26,9 +26,9 @@ test("a damaged term does not make the old group remove the volumes of the new o
 
   // As in a large database, the scrubber has not come to this row yet.
   const { storage, database } = fleet.host("main/1");
-  vi.spyOn(storage, "check").mockImplementation((after) => ({ upTo: after, damaged: [] }));
+  vi.spyOn(storage, "check").mockImplementation((after) => after);
   database.sql.exec("UPDATE entries SET term = term + 2 WHERE idx = ?", heldByAll);
   fleet.pass(3_500);
   expect([...bucket.objects.keys()]).toEqual(volumes);
-  expect(fleet.node("main/1").measures?.repairedRows).toBe(1);
+  expect(fleet.node("main/1").status()?.damage).toBe(`entry ${heldByAll} is damaged`);
 });

@@ -8,7 +8,6 @@ import type { Witnessed } from "../../src/transport/calls.ts";
 import type { Answer, NodeAddress, Query, Reply, Request } from "../../src/transport/protocol.ts";
 import { TransportError } from "../../src/transport/transport-error.ts";
 import { Harness } from "../api/harness.ts";
-import { answersOf } from "../node/fake-host.ts";
 import { Fleet } from "../node/fleet.ts";
 import { options } from "../node/leader.ts";
 import type { MemoryBucket } from "../node/memory-bucket.ts";
@@ -55,13 +54,12 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     this.asked.push(request);
     await this.#happen("before", request, to.cluster);
     const node = this.#reach(to);
-    const answers: Answer[] = this.leaderless.has(to.cluster)
-      ? [{ kind: "failure", reason: "not-leader", leader: null }]
-      : answersOf(node, request, asked.timeoutMs, asked.mayHandOn);
-    this.fleet.until(() => answers.length > 0);
+    const answer: Answer = this.leaderless.has(to.cluster)
+      ? { kind: "failure", reason: "not-leader", leader: null }
+      : this.fleet.ask(`${to.cluster}/${to.id}`, request, asked.timeoutMs, asked.mayHandOn);
     const members = node.membersAfter(asked.knownIndex);
     await this.#happen("after", request, to.cluster);
-    return { answer: answerTo(request, answers[0] as Answer), members, groups: undefined };
+    return { answer: answerTo(request, answer), members, groups: undefined };
   }
 
   async status(to: NodeAddress) {

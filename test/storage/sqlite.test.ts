@@ -158,82 +158,6 @@ describe("dead rows", () => {
   });
 });
 
-describe("damaged rows", () => {
-  const flip = "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE idx = ?";
-
-  const markAt = (index: number) => ({ index: toIndex(index), term: 1, readableIndex: toIndex(0) });
-
-  /** A log with three batches of a producer: the entries 2 to 4. */
-  function filled(): { readonly storage: SqliteStorage; readonly database: NodeDatabase } {
-    const database = new NodeDatabase();
-    const storage = begun(new SqliteStorage(database));
-    const batch = (seq: number) => appendTo("a", { producer: { id: "p", epoch: 0, seq } });
-    run(storage, [createCommand("a"), batch(0), batch(1), batch(2)]);
-    return { storage, database };
-  }
-
-  it("are found in their order, a few at a time", () => {
-    const { storage, database } = filled();
-    for (const index of [2, 4]) database.sql.exec(flip, index);
-    const check = (after: number, countMax: number, bytesMax = 10_000) =>
-      storage.check(toIndex(after), toIndex(4), bytesMax, countMax);
-    expect(check(0, 9)).toEqual({ upTo: 4, damaged: [2, 4] });
-    expect(check(0, 3)).toEqual({ upTo: 3, damaged: [2] });
-    expect(check(3, 3, 1)).toEqual({ upTo: 4, damaged: [4] });
-  });
-
-  it.each([
-    ["data", flip],
-    ["checksum", "UPDATE entries SET checksum = checksum + 1 WHERE idx = ?"],
-    ["term", "UPDATE entries SET term = term + 1 WHERE idx = ?"],
-  ])("are repaired by a copy if their %s is wrong", (_, damage) => {
-    const { storage, database } = filled();
-    const [copy] = storage.rows(toIndex(2), toIndex(2), 1, 1);
-    database.sql.exec(damage, 2);
-    expect(() => storage.rows(toIndex(2), toIndex(2), 1, 1)).toThrow("entry 2 is damaged");
-    expect(copy && storage.repair(copy)).toBe(true);
-    expect(storage.rows(toIndex(2), toIndex(2), 1, 1)).toEqual([copy]);
-  });
-
-  it("take no copy of another entry, and none whose records are gone", () => {
-    const { storage, database } = filled();
-    const [copy] = storage.rows(toIndex(2), toIndex(2), 1, 1);
-    const further = filled().storage;
-    run(further, [{ kind: "trim", name: "a", before: 3 }, appendTo("a")]);
-    further.write(persist({ snapshot: { mark: markAt(5), rows: [] } }));
-    further.removeDead(1_000);
-    const [emptied] = further.rows(toIndex(4), toIndex(4), 1, 1);
-    expect(emptied?.data.length).toBeLessThan(copy?.data.length ?? 0);
-    database.sql.exec(flip, 2);
-    database.sql.exec(flip, 4);
-    expect(emptied && storage.repair(emptied)).toBe(false);
-    expect(storage.repair(noop(2))).toBe(false);
-    expect(storage.check(toIndex(0), toIndex(4), 10_000, 9).damaged).toEqual([2, 4]);
-  });
-
-  it("are written again from their columns if their records are gone", () => {
-    const { storage, database } = filled();
-    run(storage, [{ kind: "trim", name: "a", before: 3 }, appendTo("a")]);
-    storage.write(persist({ snapshot: { mark: markAt(5), rows: [] } }));
-    storage.removeDead(1_000);
-    const before = storage.rows(toIndex(4), toIndex(4), 1, 1);
-    database.sql.exec(flip, 4);
-    expect(storage.check(toIndex(0), toIndex(6), 10_000, 9).damaged).toEqual([]);
-    expect(storage.rows(toIndex(4), toIndex(4), 1, 1)).toEqual(before);
-  });
-});
-
-describe("a row of an unknown kind", () => {
-  it("is damaged for consensus, and no log ends with it", () => {
-    const database = new NodeDatabase();
-    const storage = begun(new SqliteStorage(database));
-    run(storage, [createCommand("a"), appendTo("a"), { kind: "delete", name: "a" }]);
-    database.sql.exec("UPDATE entries SET kind = 'mystery' WHERE idx = ?", 3);
-    expect(() => storage.entries(toIndex(1), toIndex(3), 9_000)).toThrow("entry 3 is damaged");
-    expect(storage.view(toIndex(3)).life("a")?.deleted).toBe(false);
-  });
-});
-
 describe("the mark of a leader that sleeps without a peer", () => {
   it("is read back with its round and the absent peers", () => {
     const storage = begun(memoryStorage());
@@ -253,13 +177,11 @@ describe("the table of entries", () => {
 });
 
 describe("an append with a writer's sequence", () => {
-  const flip = "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE idx = 2";
   const rowOf = (storage: SqliteStorage) => storage.rows(toIndex(2), toIndex(2), 1, 1);
 
   /** Entry 2 is such an append, and entry 3 replaces its state. */
   function written() {
-    const database = new NodeDatabase();
-    const storage = begun(new SqliteStorage(database));
+    const storage = begun(memoryStorage());
     const producer = { id: "p", epoch: 0, seq: 0 };
     const first = appendTo("a", { writerSeq: "1".repeat(255), producer });
     run(storage, [createCommand("a"), first, appendTo("a", { writerSeq: "2" }), appendTo("a")]);
@@ -268,7 +190,7 @@ describe("an append with a writer's sequence", () => {
       storage.write(persist({ snapshot: { mark, rows: [] } }));
       storage.removeDead(1_000);
     };
-    return { storage, compact, damage: () => database.sql.exec(flip) };
+    return { storage, compact };
   }
 
   it("takes no more room than a plain one once its state is replaced, and reads the same", () => {
@@ -278,28 +200,5 @@ describe("an append with a writer's sequence", () => {
     compact();
     expect(rowOf(storage)[0]?.data.length).toBeLessThan(64);
     expect(readable(storage)).toEqual(before);
-  });
-
-  it.each([
-    ["before", "before"],
-    ["before", "after"],
-    ["after", "before"],
-    ["after", "after"],
-  ])("that is damaged %s its compaction takes a copy from %s the other's", (damaged, copied) => {
-    const [own, other] = [written(), written()];
-    if (copied === "after") other.compact();
-    if (damaged === "before") own.damage();
-    own.compact();
-    if (damaged === "after") own.damage();
-    expect(() => rowOf(own.storage)).toThrow("entry 2 is damaged");
-    expect(rowOf(other.storage).map((copy) => own.storage.repair(copy))).toEqual([true]);
-    expect(readable(own.storage)).toEqual(readable(other.storage));
-  });
-
-  it("takes no copy without its state while that state is in force", () => {
-    const [own, other] = [written(), written()];
-    other.compact();
-    own.damage();
-    expect(rowOf(other.storage).map((copy) => own.storage.repair(copy))).toEqual([false]);
   });
 });

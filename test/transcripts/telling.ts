@@ -54,6 +54,8 @@ function detailsOf(message: Message): string {
       return `: after ${message.prevIndex}; commit ${message.commitIndex}`;
     case "TimeoutNow":
       return `, logs end at ${message.lastIndex}`;
+    case "Faulty":
+      return `: ${message.fault}`;
     case "Removed":
       return "";
   }

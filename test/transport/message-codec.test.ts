@@ -68,6 +68,7 @@ test.each<[message: Message, packed: readonly unknown[]]>([
   ],
   [{ type: "InstallSnapshotResponse", ...envelope, prevIndex, commitIndex }, [9, 1, 2, 3, 14, 15]],
   [{ type: "Removed", ...envelope }, [10, 1, 2, 3]],
+  [{ type: "Faulty", ...envelope, fault: "damaged" }, [11, 1, 2, 3, 1]],
 ])("$type keeps its form on the wire", (message, packed) => {
   expect(encodeMessages([message])).toEqual(pack([packed]));
   expect(decodeMessages(pack([packed]))).toEqual([message]);

@@ -36,8 +36,8 @@ describe("the health of a cluster", () => {
     ["warning", "node 3 (region-3) can't be reached", status([member(1), member(2), member(3, lost)])],
     [
       "warning",
-      "node 2 (region-2) has damaged rows",
-      status([member(1), member(2, { damagedRows: 1 }), member(3)]),
+      "the storage of node 2 (region-2) is lost or damaged. The cluster replaces such a node by itself",
+      status([member(1), member(2, { state: "damaged" }), member(3)]),
     ],
     [
       "warning",
@@ -46,7 +46,7 @@ describe("the health of a cluster", () => {
     ],
     [
       "warning",
-      "node 2 (region-2) had damaged entries",
+      "node 2 (region-2) received damaged entries",
       status([member(1), member(2, { corruptEntries: 1 }), member(3)]),
     ],
     [
@@ -87,12 +87,12 @@ describe("the health of a cluster", () => {
     ],
     [
       "down",
-      "The storage of nodes 2 (region-2) and 3 (region-3) is lost, so waiting does not help",
+      "The storage of nodes 2 (region-2) and 3 (region-3) is lost or damaged, so waiting does not help",
       status([member(1), member(2, empty), member(3, empty)]),
     ],
     [
       "warning",
-      "the storage of node 3 (region-3) is lost. Replace it now",
+      "the storage of node 3 (region-3) is lost or damaged. The cluster replaces",
       status([member(1), member(2), member(3, empty)]),
     ],
     ["down", "Only 1 of 2 nodes answers, and it takes 2", status([member(1), member(2, lost)])],

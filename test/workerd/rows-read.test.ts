@@ -40,7 +40,15 @@ class Metered {
   open(): Node {
     const nothing = (): void => {};
     const host: Host = {
-      ...{ send: nothing, forward: nothing, ask: nothing, tell: nothing, wakeAt: nothing, trace: null },
+      ...{
+        send: nothing,
+        forward: nothing,
+        ask: nothing,
+        tell: nothing,
+        witness: nothing,
+        wakeAt: nothing,
+        trace: null,
+      },
       storage: new SqliteStorage(this.#disk),
       ballast: new Ballast(this.#disk.sql, false),
       archive: { put: nothing, get: nothing, remove: nothing, list: (_, done) => done([]) },

@@ -70,6 +70,18 @@ describe("sqlite", () => {
       expect(other.load()).toMatchObject({ lastIndex: 6, lastTerm: 3 });
     }));
 
+  it("takes no text for damage that SQLite gives back in another form", () =>
+    withNode((storage) => {
+      const keys = ["a\u0000b", "\ud800", "b\udfffc", "é😀"];
+      const value = Uint8Array.of(1);
+      const commands = keys.map(
+        (key) => ({ kind: "document", name: "a", key, value, expectedVersion: null }) as const,
+      );
+      run(storage, commands, { term: 2 });
+      expect(storage.check(toIndex(0), toIndex(9), 9_000, 99)).toBe(9);
+      expect(storage.load()?.lastIndex).toBe(9);
+    }));
+
   it("finds rows by index, and sorts none", () =>
     withNode((_storage, _sql, disk) => {
       const plan: string[] = [];
@@ -105,13 +117,13 @@ function explained(disk: DurableObjectStorage, plan: string[]): DurableObjectSto
 
 describe("sqlite refuses to start with", () => {
   const impossible: readonly (readonly [what: string, sql: string, fault: StorageFault])[] = [
-    ["a gap in the log", "DELETE FROM entries WHERE idx = 3", "impossible-state"],
-    ["a log that begins late", "DELETE FROM entries WHERE idx < 3", "impossible-state"],
-    ["a term that decreases", "UPDATE entries SET term = 1 WHERE idx = 4", "impossible-state"],
-    ["a last term above the current one", "UPDATE node SET current_term = 1", "impossible-state"],
-    ["no identity", "DELETE FROM node", "impossible-state"],
-    ["an identity that can't be read", "UPDATE node SET identity = '{'", "impossible-state"],
-    ["no version", "DELETE FROM schema_version", "impossible-state"],
+    ["a gap in the log", "DELETE FROM entries WHERE idx = 3", "damaged"],
+    ["a log that begins late", "DELETE FROM entries WHERE idx < 3", "damaged"],
+    ["a term that decreases", "UPDATE entries SET term = 1 WHERE idx = 4", "damaged"],
+    ["a last term above the current one", "UPDATE node SET current_term = 1", "damaged"],
+    ["no identity", "DELETE FROM node", "damaged"],
+    ["an identity that can't be read", "UPDATE node SET identity = '{'", "damaged"],
+    ["no version", "DELETE FROM schema_version", "damaged"],
     ["a schema of a later version", "UPDATE schema_version SET version = 99", "newer-schema"],
   ];
 
@@ -124,7 +136,7 @@ describe("sqlite refuses to start with", () => {
 });
 
 describe("sqlite refuses to read", () => {
-  const damaged = { fault: "damaged-entry", index: 4 };
+  const damaged = { fault: "damaged", index: 4 };
   it.each(["data = x'00'", "data = zeroblob(length(data))", "term = 3", "checksum = checksum + 1"])(
     "an entry whose row was changed: %s",
     (change) =>

@@ -1,5 +1,5 @@
 import * as z from "../../http/zod.ts";
-import { type Identity, isJoint } from "../../raft/configuration.ts";
+import { type Configuration, type Identity, isJoint, isMember } from "../../raft/configuration.ts";
 
 const ids = z.array(z.int());
 
@@ -26,12 +26,24 @@ export const configurationOutput = z
       .describe(
         "How many voters may fail while the others continue to serve. An even number of voters tolerates no more failures than one voter less.",
       ),
+    last_replacement: z
+      .object({
+        node: z.int().describe("The faulty member."),
+        fault: z.enum(["damaged", "storage-lost"]).describe("What that member said."),
+        by: z.int().describe("The new node, in the same region."),
+        state: z.enum(["running", "done", "failed"]).describe("After `failed`, the leader tries again."),
+        at: z.int().describe("When it began, ms since the epoch."),
+      })
+      .optional()
+      .describe("Only if a leader has ever replaced a member by itself: the last such replacement."),
   })
   .openapi("Configuration", { example: configurationExample });
 
+type ConfigurationOutput = z.infer<typeof configurationOutput>;
+
 type Placed = Pick<Identity, "configuration" | "configurationIndex">;
 
-export function configurationOf(placed: Placed): z.infer<typeof configurationOutput> {
+export function configurationOf(placed: Placed): ConfigurationOutput {
   const { configuration, configurationIndex: index } = placed;
   const { voters, outgoing, learners, leaving } = configuration;
   return {
@@ -42,5 +54,13 @@ export function configurationOf(placed: Placed): z.infer<typeof configurationOut
     learners: [...learners],
     leaving: [...leaving],
     fault_tolerance: Math.floor((voters.length - 1) / 2),
+    ...replacementIn(configuration),
   };
+}
+
+function replacementIn(configuration: Configuration): Pick<ConfigurationOutput, "last_replacement"> {
+  if (configuration.replacement === undefined) return {};
+  const { member: node, fault, by, timestamp: at } = configuration.replacement;
+  const state = !isMember(configuration, node) ? "done" : isMember(configuration, by) ? "running" : "failed";
+  return { last_replacement: { node, fault, by, state, at } };
 }

@@ -81,7 +81,7 @@ const signs = [
   "storage_bytes",
   "storage_limit_bytes",
   "storage_exhausted",
-  "damaged_rows",
+  "damage",
   "corrupt_entries",
   "archive_failing",
 ] as const;
@@ -114,7 +114,9 @@ function memberOf({ id, region }: NodeAddress, { found, errors, leader, configur
   const own = status === "unreachable" ? undefined : status;
   const peer = leader?.peers.find((candidate) => candidate.id === id);
   const facts = Object.entries(memberFacts).map(([name, { read }]) => [name, read({ own, peer, leader })]);
-  const state = own ? { state: own.phase } : { state: "unreachable", error: errors.get(id)?.message };
+  const state = own
+    ? { state: own.damage === undefined ? own.phase : "damaged" }
+    : { state: "unreachable", error: errors.get(id)?.message };
   return { id, region, part, ...state, ...Object.fromEntries(facts) };
 }
 
@@ -205,11 +207,7 @@ export const memberFacts = {
     "Whether the platform has no more room for it, even below its limit.",
     ({ own }) => own?.measures?.storageIsExhausted,
   ),
-  damaged_rows: fact(
-    z.int(),
-    "Damaged rows in its database that are not repaired yet.",
-    ({ own }) => own?.measures?.damagedRows,
-  ),
+  damage: fact(z.string(), "Why it is `damaged`.", ({ own }) => own?.damage),
   corrupt_entries: fact(
     z.int(),
     "Entries that arrived damaged and were dropped, since its object started.",
@@ -266,9 +264,9 @@ const memberOutput = z
         "`learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete.",
       ),
     state: z
-      .enum(["started", "prepared", "absent", "unreachable"])
+      .enum(["started", "prepared", "absent", "damaged", "unreachable"])
       .describe(
-        "`prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it.",
+        "`prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it. `damaged`: it has found a bad checksum, and takes no part. The leader replaces an `absent` or `damaged` member.",
       ),
     error: z.string().optional().describe("Why it is `unreachable`, with the platform's message."),
     ...factSchemas,

@@ -43,8 +43,6 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   ofStatus("storage_limit_bytes"),
   ofStatus("storage_dead_bytes"),
   gauge("storage_full", "Whether it refuses records, as the leader.", (node) => node.storageIsFull),
-  ofStatus("damaged_rows"),
-  counter("repaired_rows", "Damaged rows repaired from other members", (node) => node.repairedRows),
   counter("broken_invariants", "Errors in the bookkeeping of its isolate", (node) => node.brokenInvariants),
   counter("archive_failures", "Failed calls to the bucket of the archive", (node) => node.archiveFailures),
   gauge("start_time_seconds", "When its object and its counters started, seconds since the epoch.", (node) =>

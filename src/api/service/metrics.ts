@@ -64,7 +64,8 @@ export const metrics = route({
     const { cluster } = at;
     const surveyed = await surveyGroups(at);
     assertBootstrapped(surveyed);
-    const nodes = nodesText(cluster, surveyed) + groupsText(cluster, surveyed);
+    const nodes =
+      nodesText(cluster, surveyed) + replacementsText(cluster, surveyed) + groupsText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates the cluster if it does not exist.
     const later = await visit(othersMs);
@@ -101,6 +102,21 @@ function nodesText(cluster: Cluster, surveyed: readonly Surveyed[]): string {
     ...(surveyed.length > 1 && { group: groupIdOf(group.name) }),
     node: member.id,
     region: member.region,
+  }));
+}
+
+const replacements: Metric<Surveyed> = {
+  type: "counter",
+  name: "replacements_total",
+  help: "Replacements of damaged or empty members that leaders have begun by themselves.",
+  of: ({ seen: { configuration } }) =>
+    configuration === null ? undefined : (configuration.replacement?.count ?? 0),
+};
+
+function replacementsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
+  return exposition("timberline_", [replacements], surveyed, ({ group }) => ({
+    cluster,
+    ...(surveyed.length > 1 && { group: groupIdOf(group.name) }),
   }));
 }
 

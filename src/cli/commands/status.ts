@@ -9,6 +9,7 @@ import {
   groupsIn,
   type Health,
   healthOf,
+  replacementText,
   stoppedText,
   storageShare,
   worstIn,
@@ -68,7 +69,7 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   const headline = (what: string): string =>
     `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n\n`;
   if (status.groups !== undefined)
-    return `${headline(`${status.groups.length} groups`)}${groupsText(status.groups)}\n\n\`timberline status --group ID\` shows the nodes of a group.`;
+    return `${headline(`${status.groups.length} groups`)}${groupsText(status.groups)}\n\n\`timberline status --group ID\` shows the nodes of a group.${replacementsText(status)}`;
   const rows = status.members.map((member) => [
     member.id,
     member.region,
@@ -79,7 +80,17 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   ]);
   const head = ["node", "region", "role", "last entry", "lag", "storage"];
   const group = status.group === undefined ? "" : `group ${status.group}  `;
-  return headline(`${group}term ${status.term}`) + table(head, rows);
+  return headline(`${group}term ${status.term}`) + table(head, rows) + replacementsText(status);
+}
+
+/** A paragraph for each group whose leader has ever replaced a member. */
+function replacementsText(status: ClusterStatus): string {
+  const paragraphs = groupsIn(status).flatMap(({ id, configuration }) => {
+    const last = configuration?.lastReplacement;
+    const group = status.group === undefined ? "" : `Group ${id}: `;
+    return last ? `\n\n${group}${replacementText(last)} (${new Date(last.at).toISOString()}).` : [];
+  });
+  return paragraphs.join("");
 }
 
 function storageOf(member: ClusterMember): string {

@@ -131,10 +131,10 @@ export class Archiver {
 
   #spanOf(name: string, view: LogView): Due | null {
     const life = view.life(name);
-    const { raft, splits, intact } = this.#parts;
+    const { raft, splits } = this.#parts;
     if (life === null || life.deleted || !holds(splits.slotsAt(raft.state.lastIndex), life)) return null;
     const subject = { life, tail: view.tail(life.id), view, now: this.#parts.host.now() };
-    const span = intact(() => nextVolume(subject, this.#options.rule, this.#options.volumeBytes));
+    const span = nextVolume(subject, this.#options.rule, this.#options.volumeBytes);
     return span && { ...span, slot: slotOfLife(life) };
   }
 
@@ -144,11 +144,7 @@ export class Archiver {
     const next = parts.at(-1)?.until ?? toSeq(from);
     const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#options.partBytes };
     const range = { log, from: next, until: toSeq(until), ...limits, upTo };
-    const entries = this.#parts.intact(() => this.#parts.storage.batchEntries(range));
-    if (entries === null) {
-      this.#end(this.#options.retryMs);
-      return;
-    }
+    const entries = this.#parts.storage.batchEntries(range);
     const [first, last] = [entries[0], entries.at(-1)].map((entry) => entry && toStoredBatch(entry));
     // The log may have been trimmed meanwhile.
     if (first === undefined || last === undefined || first.start !== next) {
@@ -168,8 +164,8 @@ export class Archiver {
   }
 
   #write({ slot, log, from, until, term, upTo, parts, pieces }: Draft): void {
-    const { storage, store, intact } = this.#parts;
-    const bytes = intact(() => storage.view(upTo).batchAt(log, until - 1))?.bytes ?? 0;
+    const { storage, store } = this.#parts;
+    const bytes = storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
     const timestamp = parts.at(-1)?.timestamp ?? 0;
     const volume = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, parts };
     store.put(nameOf(log, volume), concat(pieces), () => this.#verify(log, volume, 0, 0));
@@ -191,11 +187,11 @@ export class Archiver {
 
   /** A volume's name has a term. Only that term's leader may propose the entry: other leaders treat the object as an orphan. */
   #commit(log: LogId, volume: Volume): void {
-    const { raft, storage, intact, propose } = this.#parts;
+    const { raft, storage, propose } = this.#parts;
     const { role, currentTerm, lastIndex } = raft.state;
     this.#end(0);
     if (role.name !== "leader" || currentTerm !== volume.term) return;
-    const entry = intact(() => archival(log, volume, storage.view(lastIndex), this.#parts.host.now()));
+    const entry = archival(log, volume, storage.view(lastIndex), this.#parts.host.now());
     if (entry === null) return;
     // The cluster may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepMark !== null;

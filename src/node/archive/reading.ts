@@ -177,4 +177,4 @@ function* upcoming(
 
 /** The error for a record that this node lacks. */
 export const lost = (log: LogId, seq: number): StorageError =>
-  new StorageError("damaged-entry", `record ${seq} of log ${log} is neither in a row nor in a volume`);
+  new StorageError("unreadable", `record ${seq} of log ${log} is neither in a row nor in a volume`);

@@ -107,17 +107,16 @@ export class Reclaimer {
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
-    const { storage, splits, intact } = this.#parts;
+    const { storage, splits } = this.#parts;
     const index = this.#heldByAll();
     if (index === null) return [];
-    // The term needs the row's checksum: with a term that is too high, live volumes would count as orphans.
-    const term = intact(() => storage.rows(index, index, 0, 1))?.[0]?.term;
-    if (term === undefined) return [];
+    const term = storage.term(index);
+    if (term === null) return [];
     const moment = { index, term };
     const view = storage.view(index);
     const known = new Map<LogId, number>();
     const slots = splits.slotsAt(index);
-    return names.filter((name) => intact(() => isObsolete(name, view, moment, known, slots)));
+    return names.filter((name) => isObsolete(name, view, moment, known, slots));
   }
 
   /** The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. */

@@ -73,8 +73,7 @@ export class Compaction {
    * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made records dead. Also, a tail
    * that has grown to twice its limit, in entries or in bytes, is cut back to the limit. One committed entry always stays,
    * however large, because a restarted node learns from it what is committed. Until a split is released, its new
-   * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted. A damaged row
-   * may hide such a step.
+   * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
    */
   #tailStart(commitIndex: Index): Index {
     const { snapshot } = this.#raft.state;
@@ -82,7 +81,7 @@ export class Compaction {
     const isLong = commitIndex - snapshot.index > 2 * tailEntries;
     const byEntries = isLong ? commitIndex - tailEntries : 0;
     const byBytes = this.#tail.bytes > 2 * tailBytes ? this.#tail.before(tailBytes) : 0;
-    const held = this.#splits.isDamaged ? 0 : (this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex);
+    const held = this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex;
     return toIndex(Math.min(commitIndex - 1, held, Math.max(byEntries, byBytes, this.#freeing)));
   }
 

@@ -1,7 +1,6 @@
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index } from "../../raft/types.ts";
-import type { Intact } from "../../storage/contract.ts";
 import type { Host, NodeParts } from "../host.ts";
 import type { Notes } from "./notes.ts";
 
@@ -29,7 +28,6 @@ const lookPauseMs = 10_000;
 export class Notifier {
   readonly #raft: Raft;
   readonly #host: Host;
-  readonly #intact: Intact;
   readonly #answered: () => void;
   /** Only the first group has the subscriptions. In a later one, their log shows that the cluster has had some. */
   readonly #isFirstGroup: boolean;
@@ -48,10 +46,9 @@ export class Notifier {
   #againAt: number | null = null;
 
   /** The deliverer's answer, or its absence, causes a cycle and so a `review`. */
-  constructor({ raft, host, splits, intact, enter }: NodeParts, notes: Notes) {
+  constructor({ raft, host, splits, enter }: NodeParts, notes: Notes) {
     this.#raft = raft;
     this.#host = host;
-    this.#intact = intact;
     this.#answered = () => enter(() => {});
     this.#isFirstGroup = splits.slotsAt(raft.state.lastIndex).from === 0;
     if (notes.isHeard !== true) return;
@@ -122,12 +119,10 @@ export class Notifier {
     const life = storage.view(commitIndex).life(SUBSCRIPTIONS_LOG);
     const range = { prefix: SUBSCRIPTION_PREFIX, after: null, limit: 1, upTo: commitIndex };
     let removed = 0;
-    // A damaged row counts as a subscription, because a needless notification does no harm.
     const isThere =
       life !== null &&
       (!this.#isFirstGroup ||
-        this.#intact(() => storage.documents({ ...range, log: life.id, onRemoved: () => removed++ }))
-          ?.length !== 0);
+        storage.documents({ ...range, log: life.id, onRemoved: () => removed++ }).length > 0);
     if (removed > removedMax) this.#looksAt = this.#host.now() + lookPauseMs;
     const isFinal = commitIndex >= this.#lookIndex;
     if (isThere || isFinal) this.#isWatched = isThere;

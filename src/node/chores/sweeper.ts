@@ -3,7 +3,7 @@ import type { LogEntry } from "../../log/types.ts";
 import type { Life } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { type Index, toIndex } from "../../raft/types.ts";
-import type { Intact, Storage } from "../../storage/contract.ts";
+import type { Storage } from "../../storage/contract.ts";
 import type { NodeParts } from "../host.ts";
 import { Looks, type Notes } from "./notes.ts";
 
@@ -17,7 +17,6 @@ const intervalMs = 1_000;
 export class Sweeper {
   readonly #raft: Raft;
   readonly #storage: Storage;
-  readonly #intact: Intact;
   readonly #looks: Looks;
   #dueAt = 0;
   /** The last entry that was checked. */
@@ -25,10 +24,9 @@ export class Sweeper {
   /** The end of the log when this pass began. */
   #passEnd: Index;
 
-  constructor({ raft, storage, intact }: NodeParts, notes: Notes) {
+  constructor({ raft, storage }: NodeParts, notes: Notes) {
     this.#raft = raft;
     this.#storage = storage;
-    this.#intact = intact;
     this.#looks = new Looks(storage, notes.sweeperLookedTo);
     [this.#lastIndex, this.#passEnd] = notes.sweeper ?? [toIndex(0), toIndex(0)];
   }
@@ -61,7 +59,7 @@ export class Sweeper {
     // An entry of one log changes nothing for the others.
     const view = this.#storage.view(lastIndex);
     const check = (life: Life): boolean => {
-      const entry = this.#intact(() => sweep({ life, tail: view.tail(life.id), view, now: wallNow }));
+      const entry = sweep({ life, tail: view.tail(life.id), view, now: wallNow });
       return entry === null || write(entry);
     };
     for (const life of changed) if (!page.some(({ id }) => id === life.id) && !check(life)) return;

@@ -145,14 +145,14 @@ export class Growth {
 
   /** Weighs some more logs. True: all are weighed, and a split would help. */
   #weigh(): boolean {
-    const { raft, storage, intact } = this.#parts;
+    const { raft, storage } = this.#parts;
     const upTo = raft.state.lastIndex;
     this.#weighing ??= { halves: [0, 0], after: null };
     const { halves, after } = this.#weighing;
     const names = storage.names({ prefix: "", after, limit: weighedMax, upTo });
     for (const head of storage.heads(names, upTo))
       if (holds(this.#slots, head.life))
-        halves[this.#halfOf(head.life)] += intact(() => bytesInRows(head, storage.view(upTo))) ?? 0;
+        halves[this.#halfOf(head.life)] += bytesInRows(head, storage.view(upTo));
     this.#weighing = names.length < weighedMax ? null : { halves, after: names.at(-1) ?? null };
     if (this.#weighing !== null) return false;
     this.#unevenBytes = isEven(halves) ? 0 : this.#limit.gauge.bytes;

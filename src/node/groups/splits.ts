@@ -2,21 +2,17 @@ import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../log/limi
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../log/slot.ts";
 import { type Cut, isStep, NEVER, type Split, splitsIn } from "../../log/splits.ts";
 import type { LogId } from "../../log/types.ts";
-import type { Life } from "../../log/view.ts";
 import type { Identity } from "../../raft/configuration.ts";
 import { crc32c } from "../../raft/crc32c.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
-import type { Intact, Storage } from "../../storage/contract.ts";
+import type { Storage } from "../../storage/contract.ts";
 import { toLogEntry } from "../../storage/row.ts";
-import type { Pulled, PullQuery, Query, Request } from "../../transport/protocol.ts";
+import type { Pulled, PullQuery, Request } from "../../transport/protocol.ts";
 
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
-
-/** The most bytes that one pulled page reads to prove that logs stay. A log's state may share its row with a large batch. */
-const proofBytesMax = 8_388_608;
 
 /** The system logs whose documents a new group inherits. */
 const inherited = [GROUPS_LOG, TENANTS_LOG, ALIASES_LOG];
@@ -24,58 +20,37 @@ const inherited = [GROUPS_LOG, TENANTS_LOG, ALIASES_LOG];
 /**
  * The splits in a node's log, and so the slots of its group at each index (decision 25). A group that was split off also has the
  * earlier splits of its ancestors. They are kept in memory, because every request needs them.
- *
- * While the row of a step is damaged or hidden, the node knows no split and claims no slot. It still takes part in consensus.
  */
 export class Splits {
   readonly #raft: Raft;
   readonly #storage: Storage;
   /** The slots that the group would have without any split. */
   readonly #first: Slots;
-  readonly #intact: Intact;
-  /** Undefined: they must be read again. Null: a row is damaged. */
-  #known: readonly Split[] | null | undefined;
+  /** Null: they must be read again. */
+  #known: readonly Split[] | null = null;
 
-  constructor(identity: Identity, raft: Raft, storage: Storage, intact: Intact) {
+  constructor(identity: Identity, raft: Raft, storage: Storage) {
     this.#raft = raft;
     this.#storage = storage;
     this.#first = firstSlotsOf(identity);
-    this.#intact = intact;
   }
 
   /** All splits, with their uncommitted steps too. */
   get all(): readonly Split[] {
-    if (this.#known === undefined) this.#known = this.#intact(() => splitsIn(this.#storage.steps()));
-    return this.#known ?? [];
-  }
-
-  /** Whether the row of a step is damaged, so that the node does not know its slots. */
-  get isDamaged(): boolean {
-    return this.all.length === 0 && this.#known === null;
-  }
-
-  /** Looks for damage since the steps were read. It must not spread: call this before a step is written or copied. False: damaged. */
-  check(): boolean {
-    if (!this.isDamaged && this.#intact(() => this.#storage.steps()) === null) this.#known = null;
-    return !this.isDamaged;
-  }
-
-  /** Called when a damaged row was repaired. */
-  repaired(): void {
-    if (this.#known === null) this.#known = undefined;
+    this.#known ??= splitsIn(this.#storage.steps());
+    return this.#known;
   }
 
   /** Called with each write. */
   written({ truncateFrom, snapshot, append }: Persist): void {
     const hasStep = ({ kind, data }: Entry): boolean => kind === "command" && isStep(data);
     const mayBeLost = truncateFrom !== null && this.#known?.length !== 0;
-    if (mayBeLost || append.some(hasStep) || snapshot?.rows.some(hasStep)) this.#known = undefined;
+    if (mayBeLost || append.some(hasStep) || snapshot?.rows.some(hasStep)) this.#known = null;
   }
 
   /** The slots of the group after the entry at `index`. */
   slotsAt(index: Index): Slots {
     let slots = this.#first;
-    if (this.isDamaged) return { ...slots, until: slots.from };
     for (const { at, steps } of this.all)
       if (steps.split <= index && at > slots.from && at < slots.until) slots = { ...slots, until: at };
     return slots;
@@ -83,7 +58,7 @@ export class Splits {
 
   /** Whether the group's slots may differ between two indexes. */
   changeIn(after: Index, upTo: Index): boolean {
-    return this.isDamaged || this.slotsAt(after).until !== this.slotsAt(upTo).until;
+    return this.slotsAt(after).until !== this.slotsAt(upTo).until;
   }
 
   /** The last index that is known to be committed. A node that has started again may know no commit, but a release proves one. */
@@ -119,21 +94,19 @@ export class Splits {
     return this.all.find(({ at }) => at === this.#first.from);
   }
 
-  /** The entry with which this group began, if it was split off; else 0. It is also 0 while a step is damaged. */
+  /** The entry with which this group began, if it was split off; else 0. */
   get bornAt(): Index {
     const { own } = this;
     return toIndex(own === undefined ? 0 : own.steps.split + 1);
   }
 
-  /** Why the group can't serve a request as of `index`, by the slots that the request names. Null: it can. */
-  refusal(request: Request, index: Index): "moved" | "unreadable" | null {
-    if (request.kind === "query" && isForRepair(request.query)) return null;
-    if (this.isDamaged) return "unreadable";
+  /** Whether a request names a slot that the group does not have as of `index`. */
+  hasMoved(request: Request, index: Index): boolean {
     const slots = this.slotsAt(index);
-    return !isWhole(slots) && isForeign(request, slots) ? "moved" : null;
+    return !isWhole(slots) && isForeign(request, slots);
   }
 
-  /** The next committed rows for a node of a new group, up to the step `split` at most. Throws `StorageError`. */
+  /** The next committed rows for a node of a new group, up to the step `split` at most. */
   pulled({ at, after, bytesMax, isSpare }: PullQuery, upTo: Index): Pulled {
     const split = this.openAt(upTo);
     const nothing = { kind: "pulled", entries: [], upTo: after, leader: null, checksum: 0 } as const;
@@ -144,6 +117,8 @@ export class Splits {
     const end = toIndex(Math.min(upTo, split.steps.split));
     const mayGive = !isSpare || this.#raft.state.role.name === "leader" || split.steps.split <= upTo;
     if (after >= end || !mayGive) return { ...nothing, isOver: false };
+    // The new node can't tell that a step is missing.
+    this.#storage.steps();
     const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, pulledRowsMax);
     const reached = rows.at(-1)?.index ?? end;
     const moving = { from: at, until: this.slotsAt(split.steps.planned).until };
@@ -156,26 +131,17 @@ export class Splits {
   /**
    * Which rows a new group with these slots needs. It gets the states of all logs. A name may belong to one half while its newest
    * life is a fork in the other half, and only the states show that.
-   *
-   * Only a row's data has a checksum, and a wrong column at this node must not make the new group lose a log. So a log is left out
-   * only if the data of its state says so. A row too many does no harm: the new group clears it.
    */
   #isNeededIn(slots: Slots, upTo: Index): (row: Entry) => boolean {
     const view = this.#storage.view(upTo);
     const known = new Map<LogId, boolean>();
-    let proofBytes = 0;
-    const isTheirs = (life: Pick<Life, "name" | "state">): boolean =>
-      systemLogs.includes(life.name) ? inherited.includes(life.name) : hasSlot(slots, slotOfLife(life));
     const moves = (log: LogId): boolean => {
       const life = view.lifeOf(log);
-      if (life === null || isTheirs(life)) return true;
-      // No group clears a system log.
-      if (proofBytes > proofBytesMax && !systemLogs.includes(life.name)) return true;
-      const [row] = this.#storage.rows(life.index, life.index, 0, 1);
-      const logged = row && toLogEntry(row);
-      if (!logged || !("state" in logged)) return true;
-      proofBytes += row.data.length;
-      return (logged.kind === "create" ? row.index : logged.log) !== log || isTheirs(logged);
+      // A row too many does no harm: the new group clears it.
+      if (life === null) return true;
+      return systemLogs.includes(life.name)
+        ? inherited.includes(life.name)
+        : hasSlot(slots, slotOfLife(life));
     };
     return (row) => {
       const logged = toLogEntry(row);
@@ -192,9 +158,6 @@ export function pageChecksum(after: Index, page: Pick<Pulled, "entries" | "upTo"
   const words = [after, page.upTo, page.leader ?? 0, ...page.entries.map(({ index }) => index)];
   return crc32c(new Uint8Array(new Float64Array(words).buffer));
 }
-
-/** Whether a query asks for the copy of a damaged row. It needs no slots, and the asker may be the node that must tell them. */
-export const isForRepair = (query: Query): boolean => query.kind === "rows" && query.isRepair === true;
 
 /** Whether a request names a slot outside of `slots`. */
 export function isForeign(request: Request, slots: Slots): boolean {

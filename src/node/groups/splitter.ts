@@ -40,6 +40,8 @@ function unknownContact(id: NodeId, now: number): Contact {
   return { id, isCalling: false, answer: null, readyAt: Number.NEGATIVE_INFINITY, upTo: 0, movedAt: now };
 }
 
+const hasEnded = ({ answer }: Contact): boolean => answer !== null && answer.state !== "pulling";
+
 /**
  * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new group, and at last deletes the logs
  * of the other group. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
@@ -62,10 +64,9 @@ export class Splitter {
     this.#options = options;
   }
 
-  /** Whether a split is under way, or may be, so that the group must stay awake. */
+  /** Whether a split is under way, so that the group must stay awake. */
   get isBusy(): boolean {
-    const { splits } = this.#parts;
-    return this.#open !== null || splits.uncleared !== null || splits.isDamaged;
+    return this.#open !== null || this.#parts.splits.uncleared !== null;
   }
 
   /** The split that is under way, as this node knows it. Only a leader knows which nodes the split waits for. */
@@ -95,7 +96,8 @@ export class Splitter {
     const slots = splits.slotsAt(lastIndex);
     if (!maySplit(slots, groupsMax)) return "too-many-groups";
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
-    if ([...role.peers.values()].some(({ isAbsent }) => isAbsent)) return "members-silent";
+    if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
+      return "members-silent";
     // The nodes of a cancelled split have given up for good, so the next attempt takes the next slot, and with it another name.
     let at = middleOf(slots);
     while (splits.all.some((split) => split.at === at)) at += 1;
@@ -168,6 +170,8 @@ export class Splitter {
       return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
     // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node copies a member that was added.
     if (!split.voters.includes(this.#parts.raft.state.id)) return "cancelled";
+    // A faulty member is replaced only after the split, and it may never hold the plan.
+    if ([...peers.values()].some(({ fault }) => fault !== null)) return "cancelled";
     // A salvage finds the new group through any one member. So each must hold the plan, and no earlier leader's step `cancelled`.
     // An entry of this term has replaced any such step.
     const needed = Math.max(split.steps.planned, termStart);
@@ -178,8 +182,7 @@ export class Splitter {
       ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
       : [this.#beganAt];
     const isStuck = this.#parts.now() - Math.min(...times) > this.#options.split.afterMs;
-    const hasEnded = contacts.some(({ answer }) => answer && answer.state !== "pulling");
-    return isStuck || hasEnded ? "cancelled" : null;
+    return isStuck || contacts.some(hasEnded) ? "cancelled" : null;
   }
 
   /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */
@@ -223,6 +226,17 @@ export class Splitter {
       enter(() => {
         contact.isCalling = false;
         contact.answer = answer?.kind === "found" ? answer : null;
+        if (
+          contact.answer?.state === "born" &&
+          this.#contacts.some((one) => hasEnded(one) && !this.#isFounded(one))
+        )
+          // The new group must replace a node that will never be born. If that is its first leader, nothing else wakes it.
+          host.ask(
+            { cluster, id, region },
+            { kind: "read-index" },
+            this.#options.electionTimeoutMs,
+            () => {},
+          );
         const upTo = contact.answer?.state === "pulling" ? contact.answer.upTo : 0;
         if (upTo >= request.index) contact.readyAt = calledAt;
         if (upTo <= contact.upTo) return;
@@ -274,8 +288,9 @@ export class Splitter {
 
   /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */
   #carryOut(command: Command): boolean {
-    const { raft, storage, splits, host, propose } = this.#parts;
-    if (!splits.check()) return false;
+    const { raft, storage, host, propose } = this.#parts;
+    // If a damaged column hides a step, the decision would write that step again.
+    storage.steps();
     const decision = decide(command, storage.view(raft.state.lastIndex), host.now());
     return decision.kind === "answer" || propose(decision.entry);
   }

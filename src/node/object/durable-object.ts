@@ -64,6 +64,8 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   #opening: Promise<SocketFace> | null = null;
   #sockets: SocketFace | null = null;
   readonly #host: ObjectHost;
+  /** Set between the discovery of damage and the end of this instance. */
+  #isEnding = false;
   readonly #startedAt = Date.now();
   readonly #counters = new ObjectCounters(() => Date.now());
 
@@ -90,11 +92,11 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       node: () => this.#node,
       trace:
         env.TRACE === "on" ? (event) => console.log(JSON.stringify({ node: ctx.id.name, ...event })) : null,
-      guard: (run) => this.#run(run),
+      guard: (run) => this.#guard(run),
     });
     this.#node = new Node(host, options);
     this.#host = host;
-    this.#openSockets = () => this.openSockets(this.#node, host, (run) => this.#run(run));
+    this.#openSockets = () => this.openSockets(this.#node, host, (run) => this.#guard(run));
     // These sockets outlived the object's memory. Events must wait until they are served again.
     if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#socketFace());
   }
@@ -222,12 +224,12 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     // A local process that was killed may have stored entries without the alarm. A request for the status may be the only event
     // that follows.
     this.#run(() => this.#node.keepAlarm());
-    const status = this.#node.status();
+    const status = this.#run(() => this.#node.status());
     if (status === null) return null;
     const storageBytes = this.ctx.storage.sql.databaseSize;
     const { archive } = this.#host;
     const archived = archive && { archiveFailures: archive.failures, archiveIsFailing: archive.isFailing };
-    const counted = this.#node.measures;
+    const counted = this.#run(() => this.#node.measures);
     const tenants = (counted?.tenants ?? []).map((one) => ({
       ...one,
       sockets: this.#sockets?.heldBy(one.tenant) ?? 0,
@@ -257,7 +259,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
     const line = servedLine(request, answer, service);
     if (line !== null) console.log(line);
-    const members = knownIndex === null ? null : this.#node.membersAfter(knownIndex);
+    const members = knownIndex === null ? null : this.#run(() => this.#node.membersAfter(knownIndex));
     return encodeReply({ answer, members, arrivedAt, groups: this.#node.identity?.groups });
   }
 
@@ -310,6 +312,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
    * learn that their outcome is unknown, and the next event starts a new instance from storage.
    */
   #run<T>(body: () => T): T {
+    if (this.#isEnding) throw new Error("the node is damaged, and starts again");
     try {
       const result = body();
       this.#sockets?.settled();
@@ -320,7 +323,29 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     }
   }
 
+  /** As `run`, for an event without a caller. To a session, an instance that ends must look like one that has crashed. */
+  #guard(body: () => void): void {
+    try {
+      this.#run(body);
+    } catch (error) {
+      if (!this.#isEnding) throw error;
+    }
+  }
+
   #stop(error: unknown): void {
+    if (this.#isEnding) return;
+    try {
+      this.#isEnding = this.#node.noteDamage(error);
+    } catch (refusal) {
+      this.#end(refusal);
+      return;
+    }
+    // An object that ends loses the writes that are not durable yet.
+    if (!this.#isEnding) this.#end(error);
+    else void this.ctx.blockConcurrencyWhile(() => this.ctx.storage.sync().then(() => this.#end(error)));
+  }
+
+  #end(error: unknown): void {
     console.error("the node stops and starts again:", error);
     if (isFullError(error)) endedFull.add(this.ctx.id.toString());
     if (accountLimitIn(error) !== undefined) stoppedByLimit.add(this.ctx.id.toString());

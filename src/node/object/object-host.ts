@@ -4,7 +4,7 @@ import type { RaftTrace } from "../../raft/trace.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";
 import type { Ballast } from "../../storage/database.ts";
-import { askNode, linkTo, type NodeLink, sendMessages } from "../../transport/calls.ts";
+import { askNode, askWitness, linkTo, type NodeLink, sendMessages } from "../../transport/calls.ts";
 import { NewsLink } from "../../transport/deliverer.ts";
 import type { Answer, NodeAddress, Request } from "../../transport/protocol.ts";
 import type { NodeCall } from "../../transport/request-codec.ts";
@@ -126,6 +126,13 @@ export class ObjectHost implements Host {
       (reply) => guard(() => answer(reply.answer)),
       () => guard(() => answer(null)),
     );
+  }
+
+  witness(lastId: NodeId): void {
+    const { nodes, counters, node } = this.#parts;
+    const news = { groups: node().identity?.groups ?? 1, lastId };
+    // Only the witness of a group that was split off may be new. It then starts near this node.
+    counters.until(askWitness(nodes, { cluster: this.#cluster(), id: 0, region: "" }, news)).catch(() => {});
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {

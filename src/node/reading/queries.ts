@@ -46,7 +46,7 @@ const emptyCache = new PartCache(null);
 
 /**
  * Answers a query as of `upTo`, from the node's rows and cached parts of volumes. Returns `PartsMissing` if more parts must
- * be fetched first. `slots` and `reading` are those of the group as of `upTo`. Throws `StorageError` if this copy is damaged.
+ * be fetched first. `slots` and `reading` are those of the group as of `upTo`. Throws `StorageError`.
  */
 export function resultOf(
   query: Exclude<Query, PullQuery>,

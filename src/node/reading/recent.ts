@@ -2,7 +2,7 @@ import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../log/ty
 import type { Life, LogView, ProducerBatch, Tail } from "../../log/view.ts";
 import type { Persist } from "../../raft/ready.ts";
 import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
-import { type Intact, type Storage, takeWithin } from "../../storage/contract.ts";
+import { type Storage, takeWithin } from "../../storage/contract.ts";
 
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
 const bytesMax = 1_048_576;
@@ -16,13 +16,11 @@ const unsentBytesMax = 4_194_304;
  */
 export class RecentEntries implements LogReader {
   readonly #storage: LogReader & Pick<Storage, "steps">;
-  readonly #intact: Intact;
   #entries: Entry[] = [];
   #bytes = 0;
 
-  constructor(storage: LogReader & Pick<Storage, "steps">, intact: Intact) {
+  constructor(storage: LogReader & Pick<Storage, "steps">) {
     this.#storage = storage;
-    this.#intact = intact;
   }
 
   /** Called with each write to storage. */
@@ -56,21 +54,18 @@ export class RecentEntries implements LogReader {
     return kept?.term ?? this.#storage.term(index);
   }
 
-  entries(from: Index, to: Index, limit: number): readonly Entry[] | null {
+  entries(from: Index, to: Index, limit: number): readonly Entry[] {
     const first = this.#entries[0];
-    if (first === undefined || from < first.index)
-      return this.#intact(() => this.#storage.entries(from, to, limit));
+    if (first === undefined || from < first.index) return this.#storage.entries(from, to, limit);
     const range = this.#entries.slice(from - first.index, to - first.index + 1);
     const room = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: limit };
     return takeWithin(range, room, ({ data }) => ({ records: 0, bytes: data.byteLength }));
   }
 
-  rows(from: Index, to: Index, limit: number, countMax: number): readonly Entry[] | null {
-    return this.#intact(() => {
-      // The receiver of a snapshot can't tell that a step is missing.
-      this.#storage.steps();
-      return this.#storage.rows(from, to, limit, countMax);
-    });
+  rows(from: Index, to: Index, limit: number, countMax: number): readonly Entry[] {
+    // The receiver of a snapshot can't tell that a step is missing.
+    this.#storage.steps();
+    return this.#storage.rows(from, to, limit, countMax);
   }
 
   configuration(upTo: Index): Entry | null {

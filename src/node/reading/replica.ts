@@ -3,12 +3,12 @@ import type { LogId, Seq } from "../../log/types.ts";
 import { isMember } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index } from "../../raft/types.ts";
-import type { Intact, Storage } from "../../storage/contract.ts";
+import { isFault, type Storage } from "../../storage/contract.ts";
 import type { Pace } from "../../transport/pace.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../transport/protocol.ts";
 import type { PartCache, PartsReader } from "../archive/part-cache.ts";
 import { type PartsMissing, Reading } from "../archive/reading.ts";
-import { isForRepair, type Splits } from "../groups/splits.ts";
+import type { Splits } from "../groups/splits.ts";
 import type { NodeParts } from "../host.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
@@ -26,16 +26,14 @@ export class Replica {
   readonly #storage: Storage;
   readonly #splits: Splits;
   readonly #cache: PartCache;
-  readonly #intact: Intact;
   #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
-  constructor({ raft, storage, splits, intact }: NodeParts, cache: PartCache, pace: Pace) {
+  constructor({ raft, storage, splits }: NodeParts, cache: PartCache, pace: Pace) {
     this.pace = pace;
     this.#raft = raft;
     this.#storage = storage;
     this.#splits = splits;
     this.#cache = cache;
-    this.#intact = intact;
   }
 
   /** Whether the node was removed, and so does not learn of new commits. */
@@ -79,17 +77,19 @@ export class Replica {
   }
 
   /**
-   * Answers a query as of the readable index `upTo`, from rows and cached parts of volumes. Null: this copy is damaged, which
-   * fails only this query. If parts are missing, `fetch` them first.
+   * Answers a query as of the readable index `upTo`, from rows and cached parts of volumes. Null: this node can't find
+   * the records, and another node may. If parts are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
-    if (query.kind === "pull" && query.bytesMax > 0) this.#splits.check();
-    if (this.#splits.isDamaged && !isForRepair(query)) return null;
-    return this.#intact(() => {
-      if (query.kind === "pull") return this.#splits.pulled(query, upTo);
-      const slots = this.#splits.slotsAt(upTo);
+    if (query.kind === "pull") return this.#splits.pulled(query, upTo);
+    const slots = this.#splits.slotsAt(upTo);
+    try {
       return resultOf(query, this.#storage, upTo, this.#cache, slots, this.#reading(upTo));
-    });
+    } catch (error) {
+      if (!isFault(error, "unreadable")) throw error;
+      console.error("a read failed:", error);
+      return null;
+    }
   }
 
   /** The logs as of a committed entry never change. So all reads between two commits look up a log's life and tail only once. */
@@ -137,7 +137,7 @@ export type TailEnd =
   | { readonly kind: "trimmed"; readonly earliest: Seq }
   /** The tail had no credit for too long. */
   | { readonly kind: "dropped" }
-  /** This node's copy is damaged. Another node's copy may be intact. */
+  /** This node can't read the next records. Another node may. */
   | { readonly kind: "unreadable" };
 
 /** A reader that follows a log. */

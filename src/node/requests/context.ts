@@ -8,6 +8,7 @@ import type {
   Failure,
   FailureReason,
   FoundRequest,
+  JoinRequest,
   QueryRequest,
   Request,
 } from "../../transport/protocol.ts";
@@ -103,7 +104,10 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
 export type LeaderRequest = Exclude<MemberRequest, QueryRequest>;
 
 /** Requests for a node that takes part in its group. */
-export type MemberRequest = Exclude<Request, FoundRequest | SalvageRequest | SalvagePartRequest>;
+export type MemberRequest = Exclude<
+  Request,
+  FoundRequest | JoinRequest | SalvageRequest | SalvagePartRequest
+>;
 
 /** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */
 const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {

@@ -65,7 +65,7 @@ export class Quotas {
 
   /**
    * The quotas that these commands must keep to. `"counting"`: their usage is not known yet; each call counts some more.
-   * `seenIndex` is the end of the log when the commands came. Throws `StorageError`.
+   * `seenIndex` is the end of the log when the commands came.
    */
   of(
     { tenant = "", limits }: Carried,
@@ -182,7 +182,7 @@ function growthOf(entry: LogEntry, view: LogView): Usage {
   return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
 }
 
-/** The usage of the next logs after `after` that have the prefix, as of `upTo`. Throws `StorageError`. */
+/** The usage of the next logs after `after` that have the prefix, as of `upTo`. */
 export function usageOf(
   { prefix, after }: Omit<UsageQuery, "kind">,
   storage: Storage,

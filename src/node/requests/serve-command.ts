@@ -46,7 +46,7 @@ export function serveCommand(
     command.kind === "append" &&
     quotas.length === 0 &&
     canJoin(command) &&
-    !isLate(parts, command, now, began)
+    !isOvertaken(command, parts.logs, now, began)
   ) {
     parts.joining.push({ command, caller });
     return null;
@@ -54,9 +54,6 @@ export function serveCommand(
   serveJoining(parts);
   return serveAs(parts, command, [{ caller, of: (outcome) => outcome }], began);
 }
-
-const isLate = (parts: MemberParts, command: Command, now: number, beganAt: number): boolean =>
-  parts.intact(() => isOvertaken(command, parts.logs, now, beganAt)) ?? false;
 
 /** Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each node. */
 export function serveJoining(parts: MemberParts): void {
@@ -81,8 +78,7 @@ function serveAs(
 ): Answer | null {
   const { lastIndex } = parts.raft.state;
   const home = { slots: parts.splits.slotsAt(lastIndex), slot: shares[0]?.caller.slot };
-  const decision = parts.intact(() => decide(command, parts.logs, parts.host.now(), beganAt, home));
-  if (decision === null) return failAll(parts, "unreadable", shares);
+  const decision = decide(command, parts.logs, parts.host.now(), beganAt, home);
   if (decision.kind === "propose") return propose(parts, command.name, decision, shares);
   const answer = toAnswer(decision.outcome);
   for (const { ticket } of shares.map(({ caller }) => caller))

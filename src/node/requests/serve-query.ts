@@ -4,7 +4,6 @@ import { isEnd } from "../../transport/answers.ts";
 import { costMs, resultCostMs } from "../../transport/pace.ts";
 import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../transport/protocol.ts";
 import { PartsMissing } from "../archive/reading.ts";
-import { isForRepair } from "../groups/splits.ts";
 import {
   awaitTurn,
   confirm,
@@ -34,9 +33,8 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
   const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
   if (request.consistency === "local") {
     // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always a committed
-    // entry after the snapshot, because compaction leaves the last entries. A repair can't wait: the next commit may need it.
-    const known = isForRepair(request.query) ? 0 : parts.raft.state.snapshot.index + 1;
-    answerFrom(toIndex(Math.max(known, request.minIndex)));
+    // entry after the snapshot, because compaction leaves the last entries.
+    answerFrom(toIndex(Math.max(parts.raft.state.snapshot.index + 1, request.minIndex)));
   } else if (parts.raft.state.role.name === "leader") {
     confirm(parts, toIndex(0), context.ticket, answerFrom);
   } else {
@@ -78,9 +76,8 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
   parts.pace.charge(tenant, costMs.request);
   const index = parts.raft.state.commitIndex;
   // The group is checked as of the same index as the rows: a split may have come while the read waited.
-  const refusal = parts.splits.refusal(request, index);
-  if (refusal !== null) {
-    ticket.answer(failure(parts, refusal));
+  if (parts.splits.hasMoved(request, index)) {
+    ticket.answer(failure(parts, "moved"));
     return;
   }
   const result = parts.replica.result(query, index);

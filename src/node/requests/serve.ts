@@ -57,8 +57,7 @@ function serve(parts: MemberParts, request: MemberRequest, context: RequestConte
     raft.tickForRequest(parts.now());
     raft.wake(parts.now());
   }
-  if (request.kind === "split" && parts.splits.isDamaged) ticket.answer(failure(parts, "unreadable"));
-  else if (request.kind === "query") serveQuery(parts, request, context);
+  if (request.kind === "query") serveQuery(parts, request, context);
   else if (raft.state.role.name !== "leader") handOn(parts, request, context, ticket);
   else lead(parts, request, context);
 }
@@ -107,19 +106,17 @@ function serveWrite(
   const { ticket } = context;
   // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit, and so can name the split.
   const { lastIndex } = parts.raft.state;
-  const refusal = parts.splits.refusal(request, lastIndex);
-  if (refusal !== null) {
-    confirm(parts, lastIndex, ticket, () => ticket.answer(failure(parts, refusal)));
+  if (parts.splits.hasMoved(request, lastIndex)) {
+    confirm(parts, lastIndex, ticket, () => ticket.answer(failure(parts, "moved")));
     return;
   }
   const commands = request.kind === "command" ? [request.command] : request.commands;
-  const quotas = parts.intact(() => parts.quotas.of(request, commands, context.seenIndex));
+  const quotas = parts.quotas.of(request, commands, context.seenIndex);
   const again = (): void => {
     if (!ticket.isAnswered) serve(parts, request, context);
     parts.write();
   };
-  if (quotas === null) ticket.answer(failure(parts, "unreadable"));
-  else if (quotas === "counting") awaitTurn(parts, request.tenant ?? "", ticket, () => parts.enter(again));
+  if (quotas === "counting") awaitTurn(parts, request.tenant ?? "", ticket, () => parts.enter(again));
   else if (lacksDate(parts, request, commands)) ticket.answer(failure(parts, "undated"));
   else if (request.kind === "command") serveCommand(parts, request.command, request, quotas, ticket);
   else serveCommands(parts, request, quotas, ticket);
@@ -130,13 +127,13 @@ const wayMsMax = 60_000;
 
 /** Whether the request does not say when it began, although a command needs that time because its log changed recently. */
 function lacksDate(
-  { logs, host, intact }: MemberParts,
+  { logs, host }: MemberParts,
   { beganAt }: CommandRequest | CommandsRequest,
   commands: readonly Command[],
 ): boolean {
   if (beganAt !== null) return false;
   const now = host.now();
-  return intact(() => commands.some((command) => isOvertaken(command, logs, now, now - wayMsMax))) ?? false;
+  return commands.some((command) => isOvertaken(command, logs, now, now - wayMsMax));
 }
 
 /** Whether a request must wake the cluster. A node that is asleep answers local reads from its own committed rows. */

@@ -38,6 +38,7 @@ function changesOf(before: ClusterMember | undefined, after: ClusterMember): rea
   return [
     isLost && before.state !== "unreachable" && `${name} does not answer.`,
     isEmpty && before.state !== "absent" && `${name} has lost its storage.`,
+    after.state === "damaged" && before.state !== "damaged" && `${name} is damaged, and takes no part.`,
     !isLost && !isEmpty && before.state === "unreachable" && `${name} answers again.`,
     isCampaign(after.role) && !isCampaign(before.role) && `${name} asks the others for their votes.`,
     after.part === "voter" && before.part === "learner" && `${name} has the whole log, and counts now.`,

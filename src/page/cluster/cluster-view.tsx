@@ -1,5 +1,5 @@
 import type { ClusterStatus, GroupSummary } from "../../client/cluster-status.ts";
-import { groupFacts } from "../../wording/health.ts";
+import { groupFacts, replacementText } from "../../wording/health.ts";
 import { GroupChoice, nodeMs, useClusterNow, Verdict } from "../cluster-now.tsx";
 import { type Asked, historyHook, type Look, useAnswer } from "../hooks.ts";
 import { watchMs } from "../paces.ts";
@@ -122,6 +122,7 @@ interface ChangesProps {
 
 function Changes({ changes, status }: ChangesProps) {
   const { term, leader, commitIndex, lastTransfer } = status;
+  const replacement = status.configuration?.lastReplacement;
   return (
     <section class="card changes" aria-labelledby="changes">
       <dl class="facts">
@@ -145,6 +146,11 @@ function Changes({ changes, status }: ChangesProps) {
       {lastTransfer !== null && lastTransfer.to === leader && (
         <p class="soft">
           Node {leader} took over <Time at={lastTransfer.at} />, because {causes[lastTransfer.cause]}.
+        </p>
+      )}
+      {replacement && (
+        <p class="soft">
+          {replacementText(replacement)} <Time at={replacement.at} />.
         </p>
       )}
     </section>

@@ -49,7 +49,8 @@ function storageOf(member: ClusterMember): string | null {
   return share === null ? null : `${size(member.storageBytes ?? 0)} (${Math.round(share * 100)} %)`;
 }
 
-function roleOf({ role, part }: ClusterMember) {
+function roleOf({ role, part, state }: ClusterMember) {
+  if (state === "damaged") return null;
   if (role === "leader") return <strong>leader</strong>;
   return part === "learner" ? "learner" : role;
 }
@@ -67,13 +68,13 @@ export function roundTripOf({ state, roundTripMs }: ClusterMember): string | und
 
 /** The state of a node in words. If several findings apply, it is the worst one. */
 export function stateOf(member: ClusterMember): MemberState {
-  const { state, part, asleep, corruptEntries = 0, damagedRows = 0 } = member;
+  const { state, part, asleep, corruptEntries = 0 } = member;
   if (state === "unreachable") return { level: "bad", text: "does not answer" };
   if (state === "absent") return { level: "bad", text: "has no storage" };
+  if (state === "damaged") return { level: "bad", text: "is damaged" };
   if (state === "prepared") return { level: "warning", text: "waits for the others to begin" };
   if (part === "learner") return { level: "warning", text: "receives the log" };
   if (part === "outgoing") return { level: "warning", text: "is leaving" };
-  if (damagedRows > 0) return { level: "warning", text: "has damaged rows" };
   if (corruptEntries > 0) return { level: "warning", text: "had damaged entries" };
   return { level: "well", text: asleep === true ? "asleep" : "awake" };
 }

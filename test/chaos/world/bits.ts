@@ -1,6 +1,6 @@
 import { GROUPS_LOG } from "../../../src/log/limits.ts";
+import { entryKinds, isIntact } from "../../../src/raft/messages.ts";
 import { toIndex } from "../../../src/raft/types.ts";
-import { intactEntry } from "../../../src/storage/sqlite-entries.ts";
 import type { Random } from "../../simulation/world/random.ts";
 import type { Replica, Row } from "../oracle/judge-replicas.ts";
 import { useDatabases } from "./databases.ts";
@@ -43,7 +43,7 @@ export function unrepaired(replicas: readonly Replica[]): readonly string[] {
 
 const placeOf = ({ idx, checksum }: Row): string => `${idx}:${checksum}`;
 
-function isIntactRow({ idx, term, kind, checksum, data }: Row): boolean {
-  const { buffer } = Uint8Array.from(Buffer.from(data, "hex"));
-  return intactEntry([toIndex(idx), term, kind, checksum, buffer]) !== null;
+function isIntactRow({ idx, term, checksum, data }: Row): boolean {
+  const entry = { index: toIndex(idx), term, checksum, data: Buffer.from(data, "hex") };
+  return entryKinds.some((kind) => isIntact({ ...entry, kind }));
 }

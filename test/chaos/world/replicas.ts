@@ -17,8 +17,7 @@ export function readReplicas(directory: string, group = "0"): readonly Replica[]
 
 /** The nodes of new groups that are not born, and have not given up either. */
 export function readPullers(directory: string): readonly string[] {
-  const isPulling =
-    "phase = 'prepared' AND identity ->> 'origin' IS NOT NULL AND NOT EXISTS (SELECT 1 FROM removal)";
+  const isPulling = "phase = 'prepared' AND identity ->> 'origin' IS NOT NULL AND is_removed = 0";
   return useDatabases(directory, null, { readOnly: true }, (database, node, group) =>
     database
       .prepare(`SELECT 1 FROM node WHERE ${isPulling}`)

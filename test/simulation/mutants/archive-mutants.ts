@@ -71,7 +71,7 @@ export const archiveMutants: readonly Mutant[] = [
     name: "a producer's first batch is remembered, not its last one",
     file: "src/storage/sqlite-dead.ts",
     original:
-      "+later.idx > it.idx AND later.idx <= ?4\n             AND (later.producer_epoch, later.producer_seq) >",
+      "+later.idx > it.idx AND later.idx <= ?4\n          AND (later.producer_epoch, later.producer_seq) >",
     fault: "later.idx <= ?4 AND (later.producer_epoch, later.producer_seq) <",
   },
   {

@@ -5,7 +5,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "rows are dead by what is not committed yet",
     file: "src/storage/sqlite.ts",
-    original: "removeDeadRows(rows, this.view(mark.index), ",
+    original: "removeDeadRows(rows, this.view(index), ",
     fault: "removeDeadRows(rows, this.view(Number.MAX_SAFE_INTEGER as Index), ",
   },
   {
@@ -147,8 +147,8 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "the batch goes with a state that is replaced",
     file: "src/storage/sqlite-dead.ts",
-    original: "`idx = ?2 AND count = 0 AND producer IS NULL AND kind",
-    fault: "`idx = ?2 AND kind",
+    original: "(header.count === 0 && header.producer === null)",
+    fault: "(true)",
   },
   {
     name: "what a snapshot left without a state stays",
@@ -273,7 +273,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a trimmed batch keeps its records for its producer",
     file: "src/storage/sqlite-dead.ts",
-    original: "else this.#keepProducer(row);",
+    original: "else this.#keepProducer(row, row.producer);",
     fault: "",
   },
   {

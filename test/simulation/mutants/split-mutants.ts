@@ -28,8 +28,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a read's slot is checked only when the read arrives",
     file: "src/node/requests/serve-query.ts",
-    original: "parts.splits.refusal(request, index)",
-    fault: "null",
+    original: "parts.splits.hasMoved(request, index)",
+    fault: "false",
     seed: 60,
   },
   {
@@ -138,13 +138,6 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 2,
   },
   {
-    name: "split: a node with a damaged step serves all slots",
-    file: splits,
-    original: "this.all.length === 0 && this.#known === null",
-    fault: "false",
-    seed: 663,
-  },
-  {
     name: "split: a sign takes part in consensus",
     file: "src/node/node.ts",
     original: "stored && isSign(stored.identity) ? asRemoved(stored) : stored",
@@ -159,10 +152,38 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 324,
   },
   {
-    name: "split: the copy of a damaged row waits for the next commit",
-    file: "src/node/requests/serve-query.ts",
-    original: "isForRepair(request.query) ? 0 : ",
+    name: "decay: the checksum of an entry is not checked",
+    file: "src/storage/sqlite-entries.ts",
+    original: "if (!isIntact(entry)) throw damagedRow(index);",
     fault: "",
-    seed: 3404503,
+    seed: 3,
+  },
+  {
+    name: "decay: the checksum of a header is not checked",
+    file: "src/storage/sqlite-header.ts",
+    original: 'checksumOf(row.slice(0, length), row[length] as Header["state"]) === row[length + 1]',
+    fault: "length > 0",
+    seed: 3,
+  },
+  {
+    name: "decay: nobody is replaced",
+    file: "src/node/member.ts",
+    original: "this.#replacer.review();",
+    fault: "",
+    seed: 3,
+  },
+  {
+    name: "decay: a silent member is replaced",
+    file: "src/raft/answers.ts",
+    original: "  progress.isSilent = true;\n",
+    fault: '  progress.isSilent = true;\n  progress.fault ??= "storage-lost";\n',
+    seed: 1,
+  },
+  {
+    name: "decay: the new node is in the leader's region",
+    file: "src/node/chores/replacer.ts",
+    original: 'configuration.regions[due.member] ?? ""',
+    fault: "identity.region",
+    seed: 3,
   },
 ];

@@ -17,12 +17,12 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "only an added node knows",
   },
   {
-    name: "a row that is not committed is repaired with an entry of another term",
-    file: "src/node/chores/scrubber.ts",
-    original: "storage.term(index) !== copy.term",
-    fault: "false",
-    tests: "test/routing/uncommitted-damage.test.ts",
-    named: "another term",
+    name: "a late call sets up a member again that has lost its storage",
+    file: "src/node/node.ts",
+    original: "nonce !== this.#nonce",
+    fault: "nonce === undefined",
+    tests: "test/node/replacement.test.ts",
+    named: "a late call",
   },
   {
     name: "half of a snapshot says which volumes are obsolete",

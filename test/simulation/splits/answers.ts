@@ -19,15 +19,14 @@ export const pageQuery = (name: string, from: PageQuery["from"], waitMs = 0): Pa
   ...{ recordsMax: 10_000, bytesMax: 10_000_000, waitMs },
 });
 
-/** Checks that a node answers every question about every name as its group's ledger does, unless it meets a damaged row. */
-export function probe({ name: node, disk }: Machine, replica: Replica, index: Index, ledger: Ledger): void {
+/** Checks that a node answers every question about every name as its group's ledger does. */
+export function probe({ name: node }: Machine, replica: Replica, index: Index, ledger: Ledger): void {
   const about = (name: string): readonly Query[] =>
     hasSlot(ledger.slots(index), ledger.version(name, index)?.slot ?? -1)
       ? [pageQuery(name, { at: "earliest" }), documentsQuery(name)]
       : [{ kind: "describe", name }];
   for (const query of [listQuery, ...ledger.names.flatMap(about)]) {
     const result = replica.result(query, index);
-    if (result === null && disk.wasDamaged) continue;
     require(result !== null, "same answers", () => `${node} can't read ${JSON.stringify(query)} at ${index}`);
     if (!(result instanceof PartsMissing)) checkResult(node, query, result, index, ledger);
   }

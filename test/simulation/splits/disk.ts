@@ -1,12 +1,12 @@
 import type { Identity } from "../../../src/raft/configuration.ts";
-import type { Entry } from "../../../src/raft/types.ts";
-import type { Boot, Write } from "../../../src/storage/contract.ts";
+import type { Entry, Index } from "../../../src/raft/types.ts";
+import { type Boot, isFault, type Write } from "../../../src/storage/contract.ts";
+import { column } from "../../../src/storage/database.ts";
 import { migrate } from "../../../src/storage/schema.ts";
 import { SqliteStorage } from "../../../src/storage/sqlite.ts";
-import { intactEntry, readRaw } from "../../../src/storage/sqlite-entries.ts";
 import { insertNode } from "../../../src/storage/sqlite-node.ts";
 import { UnsyncedDatabase } from "../../storage/unsynced-database.ts";
-import { withWrongBit } from "../world/damage.ts";
+import { damageRow } from "../world/damage.ts";
 import { DiskFault, type Fault } from "../world/disk.ts";
 import type { Random } from "../world/random.ts";
 
@@ -26,13 +26,23 @@ class WatchedStorage extends SqliteStorage {
   readonly appended = new Map<number, Entry>();
   readonly #drawFault: () => Fault;
 
-  constructor(database: UnsyncedDatabase, drawFault: () => Fault) {
+  /** `before` has the entries of an earlier instance, for the rows that are damaged now. */
+  constructor(database: UnsyncedDatabase, drawFault: () => Fault, before?: ReadonlyMap<number, Entry>) {
     super(database);
     this.#drawFault = drawFault;
-    const boot = this.load();
-    if (boot === null || boot.lastIndex === boot.snapshot.index) return;
-    for (const entry of Array.from(readRaw(this.sql, boot.snapshot.index + 1, boot.lastIndex), intactEntry))
-      if (entry !== null) this.appended.set(entry.index, entry);
+    const tail = "SELECT idx FROM entries WHERE idx > (SELECT snapshot_index FROM node)";
+    for (const index of column<Index>(this.sql, tail)) {
+      const entry = this.#read(index) ?? before?.get(index);
+      if (entry !== undefined) this.appended.set(index, entry);
+    }
+  }
+
+  #read(index: Index): Entry | undefined {
+    try {
+      return this.rows(index, index, 0, 1)[0];
+    } catch (error) {
+      if (!isFault(error, "damaged")) throw error;
+    }
   }
 
   override load(): Boot | null {
@@ -61,8 +71,6 @@ export class Disk {
   readonly #drawFault: () => Fault;
   storage: WatchedStorage;
   durableUnit = this.#database.written;
-  /** Whether a row was ever damaged here. */
-  wasDamaged = false;
 
   constructor(drawFault: () => Fault) {
     this.#drawFault = drawFault;
@@ -81,7 +89,7 @@ export class Disk {
   /** Only the next `kept` units reach the disk. */
   crash(kept: number): void {
     this.#database.crash(this.durableUnit + kept);
-    this.storage = new WatchedStorage(this.#database, this.#drawFault);
+    this.storage = new WatchedStorage(this.#database, this.#drawFault, this.storage.appended);
     this.durableUnit = this.unit;
   }
 
@@ -91,17 +99,12 @@ export class Disk {
     return rows.toArray().map(({ log }) => Number(log));
   }
 
-  /** Flips a bit in a command up to `upTo`, often in a step of a split. Only while all writes are on disk. */
-  damage(upTo: number, random: Random): void {
-    const { sql } = this.#database;
-    const query =
-      "SELECT idx, data FROM entries WHERE log IS NOT NULL AND idx <= ? AND coalesce(key, '') LIKE ?";
-    const rows = [...sql.exec(query, upTo, random.pick(["g#%", "%"])).raw<[number, ArrayBuffer]>()];
-    if (rows.length === 0 || this.durableUnit < this.unit) return;
-    const [index, data] = random.pick(rows);
-    sql.exec("UPDATE entries SET data = ? WHERE idx = ?", withWrongBit(new Uint8Array(data), random), index);
-    this.markNextDurable();
-    this.wasDamaged = true;
+  /** Flips a bit in a row, and returns where. Null: there is none, or not all writes are on disk. */
+  damage(random: Random): string | null {
+    if (this.durableUnit < this.unit) return null;
+    const where = damageRow(this.#database.sql, random);
+    if (where !== null) this.markNextDurable();
+    return where;
   }
 
   /** Empties the database for a later run. */

@@ -2,6 +2,7 @@ import { Problem } from "../../../src/http/problem.ts";
 import { hasSlot } from "../../../src/log/slot.ts";
 import { createCommand } from "../../../src/log/state.ts";
 import { isMember, membersOf } from "../../../src/raft/configuration.ts";
+import { toIndex } from "../../../src/raft/types.ts";
 import type { Found } from "../../../src/routing/groups.ts";
 import type { PageQuery, QueryResult } from "../../../src/transport/protocol.ts";
 import { require } from "../checks/finding.ts";
@@ -16,7 +17,7 @@ import type { Operator } from "./operator.ts";
 /** How long each part of the end may take, in election timeouts. */
 const patience = 200;
 
-/** Ends the faults. Then every slot must be served, every split must end, and the histories must be linearizable. */
+/** Ends the faults. Then every slot must be served, every split must end, every faulty member must be replaced, and the histories must be linearizable. */
 export class Finale {
   readonly #ground: Ground;
   readonly #operator: Operator;
@@ -34,6 +35,7 @@ export class Finale {
     network.barriers.clear();
     for (const machine of network.machines) machine.heal();
     world.say(() => "the faults are over");
+    for (const machine of network.machines) if (machine.hasDecayed) scrub(machine);
     await this.#until("all groups serve", () => this.#unserved());
     await this.#until("all logs are read", () => this.#unread());
     await this.#until("all splits end", () => this.#unrest());
@@ -90,24 +92,26 @@ export class Finale {
   /** What is still going on. */
   #unrest(): string | null {
     const { world, network } = this.#ground;
-    const puller = network.machines.find((one) => one.status && !one.isStarted && !isEmptied(one));
+    const puller = network.machines.find(
+      (one) => one.status?.phase === "prepared" && !one.status.damage && !isEmptied(one),
+    );
     if (puller !== undefined) return `${puller.name} still pulls`;
     for (const ledger of network.oracle.ledgers)
-      for (const { name, status, disk } of this.#members(ledger)) {
+      for (const { name, status, disk, isDead } of this.#members(ledger)) {
+        if (isDead) return `${name} is not replaced`;
         if (status?.split !== undefined) return `${name} is at the step ${status.split.step}`;
         if (status?.commitIndex !== ledger.last) return `${name} lags`;
         if (world.plan.options.sleepAfterMs > 0 && !status.asleep) return `${name} is awake`;
-        // A follower may still remove rows in its sleep. One that fell asleep with a damaged step does so at its next wake.
+        // A follower may still remove rows in its sleep.
         const isForeign = (log: number): boolean => !hasSlot(ledger.slots(), ledger.life(log)?.slot ?? -1);
-        if (status.asleep && !disk.wasDamaged && disk.livesWithRecords.some(isForeign))
+        if (status.asleep && disk.livesWithRecords.some(isForeign))
           return `${name} keeps records of other groups`;
       }
     return null;
   }
 
   #members({ group, configuration }: Ledger): readonly Machine[] {
-    const machines = membersOf(configuration).map((id) => this.#ground.network.machine(group, id));
-    return machines.filter(({ hasGivenUp }) => !hasGivenUp);
+    return membersOf(configuration).map((id) => this.#ground.network.machine(group, id));
   }
 
   /** A member answers as its ledger does. */
@@ -127,6 +131,16 @@ export class Finale {
       require(broken === null, "linearizable", () => `${history.name}: ${broken}`);
     }
   }
+}
+
+/** Checks all rows at once. The scrubber would need a group that stays awake for long. */
+function scrub(machine: Machine): void {
+  const all = Number.MAX_SAFE_INTEGER;
+  machine.step((node) => {
+    if (node.status()?.phase !== "started" || node.status()?.damage) return;
+    machine.storage.load();
+    machine.storage.check(toIndex(0), toIndex(all), all, all);
+  });
 }
 
 /** A node whose disk failed in its first call has not given up. But without rows and without an alarm it costs as little. */

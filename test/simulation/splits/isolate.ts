@@ -23,14 +23,7 @@ import type { Network } from "./network.ts";
 import type { SplitWorld } from "./world.ts";
 
 /** The problems that faults can cause. A client must never get another one, such as `moved`. */
-const usual = [
-  "no-leader",
-  "outcome-unknown",
-  "too-many-requests",
-  "storage-full",
-  "archive-unavailable",
-  "unreadable",
-];
+const usual = ["no-leader", "outcome-unknown", "too-many-requests", "storage-full", "archive-unavailable"];
 
 /** An isolate of the Worker, with the production routing. It knows only what nodes have told it. */
 export class Isolate {

@@ -5,7 +5,7 @@ import type { Identity } from "../../../src/raft/configuration.ts";
 import type { Message } from "../../../src/raft/messages.ts";
 import { describeEvent, type RaftTrace } from "../../../src/raft/trace.ts";
 import type { Index, NodeId } from "../../../src/raft/types.ts";
-import type { Storage } from "../../../src/storage/contract.ts";
+import { isFault, type Storage } from "../../../src/storage/contract.ts";
 import type { Answer, NodeAddress, Reply, Request } from "../../../src/transport/protocol.ts";
 import type { Status } from "../../../src/transport/status.ts";
 import { Finding, require } from "../checks/finding.ts";
@@ -58,6 +58,8 @@ export class Machine implements Host {
   readonly trace: RaftTrace | null;
   /** The status after its last step. Null: it has no identity. */
   status: Status | null = null;
+  /** Whether it has ever lost its storage, or had a row damaged. The damage may be unnoticed, or gone with its row. */
+  hasDecayed = false;
   readonly #world: SplitWorld;
   readonly #wire: Wire;
   readonly #gate: OutputGate;
@@ -98,12 +100,12 @@ export class Machine implements Host {
   }
 
   get isStarted(): boolean {
-    return this.status?.phase === "started";
+    return this.status?.phase === "started" && this.status.damage === undefined;
   }
 
   /** Whether it is a node of a new group, and has promised never to be born. */
   get hasGivenUp(): boolean {
-    return !this.isStarted && this.storage.load()?.hardState.isRemoved === true;
+    return this.status?.phase === "prepared" && this.status.isRemoved === true;
   }
 
   /** Whether it keeps a shorter tail than its peers, as a node of another release may. */
@@ -117,7 +119,7 @@ export class Machine implements Host {
 
   /** Whether a member never votes again. */
   get isDead(): boolean {
-    return this.status === null || this.hasGivenUp;
+    return this.status === null || this.hasGivenUp || this.status.damage !== undefined;
   }
 
   /** Makes it a node of its group, durably. */
@@ -146,6 +148,24 @@ export class Machine implements Host {
     this.disk.empty();
     this.crash(0);
     this.status = null;
+    this.hasDecayed = true;
+  }
+
+  /** Has a bit flipped in one of its rows. */
+  damage(): void {
+    const where = this.disk.damage(this.#world.random);
+    if (where === null) return;
+    this.#world.say(() => `${this.name} has a wrong ${where}`);
+    this.hasDecayed = true;
+  }
+
+  /** Lets a check read the node's rows. If they are damaged, the node finds that with its next event. */
+  inspect(check: () => void): void {
+    try {
+      check();
+    } catch (error) {
+      if (!(this.hasDecayed && isFault(error, "damaged"))) throw error;
+    }
   }
 
   /** Runs again at once, even if it was down. */
@@ -224,6 +244,9 @@ export class Machine implements Host {
     this.#call(to, request, timeoutMs, true, answer);
   }
 
+  /** The simulated witness misses all changes of members. */
+  witness(): void {}
+
   /** There are no subscriptions here. */
   tell(names: readonly string[] | null): void {
     throw new Error(`there is no subscription to ${names}`);
@@ -246,9 +269,8 @@ export class Machine implements Host {
   /** Runs one event in the node, which is made from storage if need be, and then the checks. Nothing happens while it is down. */
   step(input: (node: Node) => void): void {
     if (this.#world.scheduler.now < this.#downUntil) return;
-    const [node, hasFailed] = this.#run(input);
     const before = this.status;
-    this.status = node.status();
+    const [node, hasFailed] = this.#run(input);
     this.#world.trace.mix(this.id + (this.status?.lastIndex ?? 0) * 16);
     // The disk may lack what a failed follower has in memory. But only a leader is the first to commit something.
     if (!hasFailed || this.status?.role === "leader") this.#wire.stepped(this, node, before);
@@ -268,7 +290,7 @@ export class Machine implements Host {
   #stepOf(incarnation: number, input: (node: Node) => void): void {
     if (incarnation === this.#incarnation) this.step(input);
     else if (incarnation === this.#haunting.incarnation) {
-      this.#haunting.step(input);
+      this.inspect(() => this.#haunting.step(input));
       for (const check of this.#checks.splice(0)) check();
     }
   }
@@ -285,9 +307,21 @@ export class Machine implements Host {
       const { options } = this.#world.plan;
       this.#node ??= new Node(this, this.compactsEarly ? { ...options, tailEntries: 1 } : options);
       input(this.#node);
+      this.status = this.#node.status();
+      require(this.hasDecayed || this.status?.damage === undefined, "sound nodes stay", () =>
+        `${this.name}: ${this.status?.damage}`);
       return [this.#node, false];
     } catch (error) {
-      if (error instanceof DiskFault && this.#node !== null) return [this.#node, true];
+      const node = this.#node;
+      const isDamage = this.hasDecayed && isFault(error, "damaged");
+      if (node !== null && (isDamage || error instanceof DiskFault)) {
+        // The oracle must learn what the step has committed, so the status is still that of the member.
+        this.inspect(() => {
+          this.status = node.status();
+        });
+        if (node.noteDamage(error)) this.#world.marks.count("reached: a node found damage");
+        return [node, true];
+      }
       if (error instanceof Finding) throw error;
       throw new Finding("no exception", `${this.name} threw ${error instanceof Error ? error.stack : error}`);
     }
@@ -306,7 +340,7 @@ export class Machine implements Host {
   }
 
   #letOut(messages: readonly Message[], effect: () => void): void {
-    if (messages.length > 0)
+    if (messages.some(({ type }) => type !== "Faulty"))
       this.#checks.push(() => require(this.isStarted, "unborn", () => `${this.name} sends a message`));
     this.#leave(effect);
   }

@@ -51,7 +51,7 @@ export class Nemesis {
       every(world.timeoutMs, "overlap of two lives", () =>
         any().supersede(random.float() * nemesis.overlapMsMax),
       );
-      world.repeat((plan.decay === "wipe" ? 25 : 2) * world.timeoutMs, () => this.#decay(any()));
+      world.repeat((plan.decay === "wipe" ? 10 : 4) * world.timeoutMs, () => this.#decay(any()));
     }
     this.#network.onStep = (leader) => {
       if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
@@ -101,30 +101,13 @@ export class Nemesis {
   }
 
   #decay(machine: Machine): void {
-    if (this.#world.plan.decay === "wipe") this.#operator.wipe(machine);
-    else this.#damage(machine);
-  }
-
-  /** Damage strikes one node of a group of three or more, and only rows that the other nodes have too, or will pull. */
-  #damage(machine: Machine): void {
     const world = this.#world;
-    const { group, status, isStarted } = machine;
-    const peers = this.#network.machines.filter((one) => one.group === group && one !== machine);
-    const isSpared = peers.some(({ disk }) => disk.wasDamaged);
-    if (
-      status === null ||
-      isSpared ||
-      status.configuration.voters.length < 3 ||
-      !world.strikes(1, "row damaged")
-    )
-      return;
-    const voters = status.configuration.voters.map((id) => this.#network.machine(group, id));
-    const upTo = isStarted
-      ? Math.min(...voters.map((one) => one.status?.commitIndex ?? 0))
-      : Number.MAX_SAFE_INTEGER;
-    world.say(() => `a row of ${machine.name} is damaged`);
-    machine.disk.damage(upTo, world.random);
-    if (world.random.chance(0.3)) machine.crash(0);
+    const isWipe = world.plan.decay === "wipe" || (world.plan.decay === "both" && world.random.chance(0.5));
+    const fault = isWipe ? `storage lost, ${machine.status?.phase}` : "row damaged";
+    if (!this.#operator.allowDecay(machine) || !world.strikes(1, fault)) return;
+    if (isWipe) machine.wipe();
+    else machine.damage();
+    if (!isWipe && world.random.chance(0.3)) machine.crash(0);
   }
 
   #crash(machine: Machine): void {

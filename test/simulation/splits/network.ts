@@ -24,7 +24,7 @@ export class Network implements Wire {
   constructor(world: SplitWorld) {
     this.#world = world;
     this.bucket = new Bucket(world);
-    this.oracle = new Oracle(world);
+    this.oracle = new Oracle(world, (group, id) => this.machine(group, id));
   }
 
   get machines(): readonly Machine[] {
@@ -81,8 +81,8 @@ export class Network implements Wire {
         this.#travel(to, from, () => settle({ answer, members, groups: node.identity?.groups }));
       });
     const go = (): void => this.#travel(from, to, arrive);
-    // The platform never repeats a command. Calls between groups must bear it.
-    if (from !== null && from.group !== cluster) this.#repeating(go);
+    // The platform never repeats a command. Calls between groups, and to new members, must bear it.
+    if (from !== null && (from.group !== cluster || request.kind === "join")) this.#repeating(go);
     else go();
   }
 

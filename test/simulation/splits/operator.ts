@@ -4,6 +4,7 @@ import {
   isJoint,
   isMember,
   isSameIdentity,
+  membersOf,
   votersOf,
 } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
@@ -24,8 +25,8 @@ type Placed = Pick<Identity, "configuration" | "configurationIndex">;
 export class Operator {
   readonly #world: SplitWorld;
   readonly #network: Network;
-  /** The groups in which a node has lost its storage, and those that may have too few voters for that. */
-  readonly #wiped = new Set<string>();
+  /** The groups in which the storage of a node may be lost or damaged, and those that may have too few voters for that. */
+  readonly #decayed = new Set<string>();
   readonly #shrunk = new Set<string>();
 
   constructor(world: SplitWorld, network: Network) {
@@ -44,7 +45,6 @@ export class Operator {
     atLeader(plan.splitEveryMs, (leader) => this.split(leader));
     atLeader(plan.transferEveryMs, (leader) => this.transfer(leader, this.#voter(leader)));
     atLeader(plan.changeEveryMs, (leader) => this.replace(leader, this.#voter(leader)));
-    if (plan.decay === "wipe") this.#tend();
   }
 
   transfer(leader: Machine, to: NodeId): void {
@@ -67,15 +67,17 @@ export class Operator {
     return this.#network.machines.filter((one) => one.status?.role === "leader");
   }
 
-  /** Lets one of at least three voters lose its storage, once in each group. */
-  wipe(machine: Machine): void {
-    const { group, id, status } = machine;
-    const { voters = [] } = this.#ledgerOf(group)?.configuration ?? status?.configuration ?? {};
-    const isWeak =
-      this.#wiped.has(group) || this.#shrunk.has(group) || (status?.identity.regions.length ?? 0) < 3;
-    if (isWeak || !voters.includes(id) || !this.#world.strikes(1, `storage lost, ${status?.phase}`)) return;
-    this.#wiped.add(group);
-    machine.wipe();
+  /**
+   * Whether a member may lose its storage or have a row damaged: its group has at least three voters, and has replaced all earlier such
+   * members. From then on the operator does not shrink the group.
+   */
+  allowDecay({ group, id, status }: Machine): boolean {
+    if (status === null || status.identity.regions.length < 3 || this.#shrunk.has(group)) return false;
+    const members = membersOf(this.#ledgerOf(group)?.configuration ?? status.configuration);
+    if (!members.includes(id) || members.some((one) => this.#network.machine(group, one).hasDecayed))
+      return false;
+    this.#decayed.add(group);
+    return true;
   }
 
   /** Does what `leaveSigns` does: it sets up each first node that is no member and has no storage. */
@@ -93,16 +95,6 @@ export class Operator {
     return { ...first, region: regions[id - 1] ?? "weur", configuration, configurationIndex };
   }
 
-  /** Replaces nodes that have lost their storage, also when the faults are over. */
-  #tend(): void {
-    for (const { group, configuration } of this.#network.oracle.ledgers) {
-      if (!this.#wiped.has(group)) continue;
-      const dead = configuration.voters.find((id) => this.#network.machine(group, id).isDead);
-      if (dead !== undefined) for (const leader of this.leadersOf(group)) this.replace(leader, dead);
-    }
-    this.#world.scheduler.after(8 * this.#world.timeoutMs, () => this.#tend());
-  }
-
   #ledgerOf(group: string): Ledger | undefined {
     return this.#network.oracle.ledgers.find((one) => one.group === group);
   }
@@ -115,7 +107,7 @@ export class Operator {
     if (configurationIndex > commitIndex || isJoint(configuration) || configuration.learners.length > 0)
       return;
     const { length } = configuration.voters;
-    const adds = length <= 2 || this.#wiped.has(leader.group) || !random.chance(0.2);
+    const adds = length <= 2 || this.#decayed.has(leader.group) || !random.chance(0.2);
     const remove = length < 3 || (length === 3 && adds && random.chance(0.1)) ? [] : [old];
     const add = adds ? [{ id: this.#hire(leader.status), region: "weur" }] : [];
     if (!adds) this.#shrunk.add(leader.group);

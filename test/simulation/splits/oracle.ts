@@ -5,7 +5,7 @@ import { stepKey } from "../../../src/log/splits.ts";
 import type { LogEntry } from "../../../src/log/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { type Identity, initialConfiguration, isMember } from "../../../src/raft/configuration.ts";
-import type { Entry } from "../../../src/raft/types.ts";
+import type { Entry, NodeId } from "../../../src/raft/types.ts";
 import { toLogEntry } from "../../../src/storage/row.ts";
 import type { Answer, Request } from "../../../src/transport/protocol.ts";
 import type { Status } from "../../../src/transport/status.ts";
@@ -20,6 +20,7 @@ export class Oracle {
   /** The records that any group has committed. */
   readonly #records = new Set<number>();
   readonly #world: SplitWorld;
+  readonly #machineOf: (group: string, id: NodeId) => Machine;
   readonly #ledgers = new Map<string, Ledger>();
   /** The nodes that have said that they are born, and those that have said that they never will be. */
   readonly #born = new Set<string>();
@@ -27,8 +28,9 @@ export class Oracle {
   /** Where the log of each node ends. */
   readonly #lastIndexes = new Map<string, number>();
 
-  constructor(world: SplitWorld) {
+  constructor(world: SplitWorld, machineOf: (group: string, id: NodeId) => Machine) {
     this.#world = world;
+    this.#machineOf = machineOf;
   }
 
   /** The ledgers of the groups, in the order of their slots. */
@@ -57,7 +59,7 @@ export class Oracle {
   asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void {
     const { last = 0 } = this.#ledgers.get(machine.group) ?? {};
     return (answer, readable) => {
-      if (answer.kind === "failure" || answer.kind === "found") return;
+      if (answer.kind === "failure" || answer.kind === "found" || answer.kind === "joined") return;
       require(machine.isStarted, "unborn", () => `${machine.name} gives an answer`);
       const ledger = this.#ledgerOf(machine);
       checkAnswer(machine.name, request, answer, readable, ledger);
@@ -76,7 +78,7 @@ export class Oracle {
 
   stepped(machine: Machine, node: Node, before: Status | null): void {
     const { status, name } = machine;
-    if (status?.phase !== "started") return;
+    if (status === null || !machine.isStarted) return;
     this.#lastIndexes.set(name, status.lastIndex);
     const ledger = this.#ledgerOf(machine);
     this.committed(machine, status.commitIndex);
@@ -117,7 +119,7 @@ export class Oracle {
     if (index === null && (status?.lastIndex ?? 0) > ledger.bornAt) return;
     require(replica !== null && index !== null && index >= ledger.bornAt, "birth", () =>
       `${name} starts, and can't read up to ${ledger.bornAt}`);
-    probe(machine, replica, index, ledger);
+    machine.inspect(() => probe(machine, replica, index, ledger));
   }
 
   #compacted(node: string, index: number, ledger: Ledger): void {
@@ -132,6 +134,7 @@ export class Oracle {
     const logged = toLogEntry(entry);
     const before = logged && ledger.version(ledger.nameIn(logged));
     const version = ledger.add(entry);
+    if (entry.kind === "configuration") this.#reconfigured(ledger);
     this.#world.say(() => `${group} commits ${entry.index}: ${describe(entry, logged, version)}`);
     if (logged === null || version === null) return;
     if (logged.kind === "document" && version.name === GROUPS_LOG) this.#stepped(ledger, logged.key);
@@ -143,6 +146,18 @@ export class Oracle {
     if (systemLogs.includes(version.name)) return;
     if (this.#owner(version.slot) !== ledger) this.#checkClearing(ledger, logged, version);
     else this.#checkEntry(ledger, logged, before, version);
+  }
+
+  /** A leader replaces a member by itself only if that member is faulty. */
+  #reconfigured(ledger: Ledger): void {
+    const { group, configuration } = ledger;
+    const { replacement, learners, regions } = configuration;
+    if (replacement === undefined || !learners.includes(replacement.by)) return;
+    const { member, fault, by } = replacement;
+    this.#world.marks.count(`reached: a replacement, ${fault}`);
+    require(this.#machineOf(group, member).hasDecayed, "sound nodes stay", () =>
+      `${group} replaces ${member}`);
+    require(regions[by] === regions[member], "replacements", () => `${group}/${by} is in another region`);
   }
 
   /** A group may only delete the logs of other groups, and the old group only once it has released the new one. */

@@ -19,7 +19,7 @@ export interface SplitPlan extends Plan {
   /** Whether nodes get half of a snapshot, and then lead (`relay.ts`). */
   readonly hasRelays: boolean;
   /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two lives. */
-  readonly decay: "wipe" | "damage" | null;
+  readonly decay: "wipe" | "damage" | "both" | null;
   /** The most bytes that pad a record. */
   readonly paddingMax: number;
 }
@@ -67,7 +67,7 @@ function drawMildPlan(seed: number): SplitPlan {
     ambush: random.pick([0.2, 0.5, 0.8]),
     hasTurnover: false,
     hasRelays: false,
-    decay: seed % 4 === 3 ? random.pick(["wipe", "wipe", "damage"] as const) : null,
+    decay: seed % 4 === 3 ? random.pick(["wipe", "both", "damage"] as const) : null,
     paddingMax: cause === "storage" ? 700 : 24,
   };
 }

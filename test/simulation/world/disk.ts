@@ -15,7 +15,6 @@ import {
 import type {
   BatchRange,
   Boot,
-  Checked,
   DocumentRange,
   Holding,
   LogHead,
@@ -280,17 +279,15 @@ export class Disk implements Storage {
     this.#inner.start();
   }
 
-  /** No fault damages rows here, so a damaged row is a finding. Rows are not checked again until the next write. */
-  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Checked {
-    if (this.#checkedUnit === this.unit) return { upTo: after, damaged: [] };
+  /** Rows are not checked again until the next write. */
+  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index {
+    if (this.#checkedUnit === this.unit) return after;
     this.#checkedUnit = this.unit;
-    const checked = this.#inner.check(after, upTo, bytesMax, countMax);
-    require(checked.damaged.length === 0, "storage", () => `rows ${checked.damaged} are damaged`);
-    return checked;
+    return this.#inner.check(after, upTo, bytesMax, countMax);
   }
 
-  repair(copy: Entry): boolean {
-    return this.#inner.repair(copy);
+  markDamaged(reason: string): void {
+    this.#inner.markDamaged(reason);
   }
 
   placeOf(index: Index): RowPlace | null {

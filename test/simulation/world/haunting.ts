@@ -12,7 +12,7 @@ const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
   "transaction",
   "write",
   "removeDead",
-  "repair",
+  "markDamaged",
 ]);
 
 /** A life of an object that was superseded and still finishes its work. */

@@ -227,6 +227,9 @@ export class Machine implements Host {
     throw new Error(`there is no group ${cluster}`);
   }
 
+  /** The simulated witness misses all changes of members. */
+  witness(): void {}
+
   /** There are no subscriptions here. */
   tell(names: readonly string[] | null): void {
     throw new Error(`there is no subscription to ${names}`);
