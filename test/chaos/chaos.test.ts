@@ -5,8 +5,8 @@ import { runSeeds } from "./run-seeds.ts";
 /** Only seeds that hang take this long, even on a busy machine, ms. */
 const timeoutMs = 600_000;
 
-/** Most kinds of faults and of clients; the second one damages rows and shifts the clock. */
-const seeds = [2371, 2080];
+/** Most kinds of faults and of clients. In the first a node loses its storage, and in the second rows are damaged. */
+const seeds = [5, 408];
 
 test(
   "a few seeds end with each record once, in order, nothing skipped, no read stale, and all replicas alike",

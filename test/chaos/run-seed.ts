@@ -3,14 +3,14 @@ import { describeError } from "../../src/cli/failure.ts";
 import { statusOf } from "../cluster/requests.ts";
 import type { History } from "./history.ts";
 import { judge } from "./oracle/judge.ts";
-import { judgeReplicas, type Replica } from "./oracle/judge-replicas.ts";
+import { judgeReplicas } from "./oracle/judge-replicas.ts";
 import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
-import { unrepaired } from "./world/bits.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
 import { drawPlan, withArchive, withGroups } from "./world/draw-plan.ts";
 import { withSplits } from "./world/draw-splits.ts";
 import { groupQuery, groupsNow } from "./world/groups.ts";
+import { flawsLeft } from "./world/healing.ts";
 import { deleteLogs } from "./world/logs.ts";
 import { readPullers, readReplicas } from "./world/replicas.ts";
 import { PATIENCE_MS, Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
@@ -125,25 +125,13 @@ async function pullersLeft({ directory }: ChaosCluster): Promise<readonly string
   return readPullers(directory).map((node) => `the node ${node} still pulls`);
 }
 
-/** Once nothing is left to do, a group falls asleep, and all its nodes have the same rows. */
+/** Once nothing is left to do, a group has healed, falls asleep, and all its members have the same rows. */
 async function findingsAtRest(scene: Scene, group: string): Promise<readonly string[]> {
-  const { cluster, plan } = scene;
-  if (plan.faults.some(({ kind }) => kind === "flip bits"))
-    await until(() => isRepaired(cluster, group), PATIENCE_MS);
-  if (!(await until(async () => (await statusOf(cluster.url, groupQuery(group))).asleep, PATIENCE_MS)))
+  const { url, directory } = scene.cluster;
+  const flaws = await flawsLeft(scene, group);
+  if (flaws.length > 0) return flaws;
+  if (!(await until(async () => (await statusOf(url, groupQuery(group))).asleep, PATIENCE_MS)))
     return ["the cluster does not come to rest"];
-  const replicas = await replicasOf(cluster, group);
-  return [...unrepaired(replicas), ...judgeReplicas(replicas)];
-}
-
-/** The rows of the present members. */
-async function replicasOf({ url, directory }: ChaosCluster, group: string): Promise<readonly Replica[]> {
   const { voters } = (await statusOf(url, groupQuery(group))).configuration;
-  return readReplicas(directory, group).filter(({ node }) => voters.includes(node));
-}
-
-/** Asks the cluster for something, because nodes check their rows only while they are awake. */
-async function isRepaired(cluster: ChaosCluster, group: string): Promise<boolean> {
-  await fetch(new URL("/v1/logs?limit=1", cluster.url));
-  return unrepaired(await replicasOf(cluster, group)).length === 0;
+  return judgeReplicas(readReplicas(directory, group).filter(({ node }) => voters.includes(node)));
 }

@@ -24,12 +24,12 @@ interface Status {
     readonly index: number;
     readonly state: string;
     readonly voters: readonly number[];
+    readonly last_replacement?: object;
   };
   readonly members: readonly {
     readonly id: number;
     readonly region: string;
-    readonly last_term: number;
-    readonly last_index: number;
+    readonly state: string;
     readonly append_share?: number;
   }[];
   readonly groups?: readonly { readonly id: string }[];

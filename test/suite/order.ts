@@ -1,7 +1,7 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** These take minutes, and mostly wait. So they run beside the tests that only compute. */
-const longest = ["chaos/chaos", "client/runtimes/runtimes"];
+const longest = ["chaos/chaos", "chaos/healing", "client/runtimes/runtimes"];
 
 /** These take half a minute or more. One that started late would keep the run going while the other workers have nothing to do. */
 const long = [

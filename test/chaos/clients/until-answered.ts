@@ -15,7 +15,8 @@ export async function untilAnswered(scene: Scene, url: URL, init: RequestInit): 
       const response = await fetch(url, { ...init, signal: scene.patience() });
       const answer = { status: response.status, text: await response.text() };
       // 408: the body was late. 429: too much is under way.
-      if (answer.status < 500 && answer.status !== 408 && answer.status !== 429) return answer;
+      const isOpen = answer.status >= 500 || answer.status === 408 || answer.status === 429;
+      if (!isOpen && !isMisdated(scene, answer)) return answer;
     } catch (error) {
       scene.say(() => `${url.pathname}: ${String((error as Error).cause ?? error)}`);
     }
@@ -23,3 +24,7 @@ export async function untilAnswered(scene: Scene, url: URL, init: RequestInit): 
   }
   return null;
 }
+
+/** If the clock jumps while a request is on its way, the request can seem older than its log. Nothing is written then. */
+const isMisdated = ({ marks }: Scene, { status, text }: Answer): boolean =>
+  status === 409 && text.includes("/problems/overtaken") && marks.counts.has("shift the clock");

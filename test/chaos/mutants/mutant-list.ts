@@ -28,7 +28,7 @@ export const mutants: readonly Mutant[] = [
     fault: "return null;",
   },
   {
-    name: "damaged rows are never repaired",
+    name: "the scrubber checks no row",
     file: "src/node/chores/scrubber.ts",
     original: "if (sleepMark !== null || commitIndex === 0) return;",
     fault: "return;",

@@ -69,19 +69,24 @@ function nodeNamed(name = ""): End {
   return { place: Number(node), group };
 }
 
-/** A node's object, as it reaches the others. An object that an alarm wakes does not know its name, but has stored its identity. */
+/** The nodes, as a node's object reaches them. */
 export function reachedFromObject(
-  { id, storage }: DurableObjectState,
+  state: DurableObjectState,
   nodes: DurableObjectNamespace,
 ): DurableObjectNamespace {
-  const stored = () =>
-    storage.sql
-      .exec<{ name: string }>(
-        "SELECT (identity ->> 'cluster') || '/' || (identity ->> 'id') AS name FROM node",
-      )
-      .one().name;
-  const { place, group } = nodeNamed(id.name ?? stored());
-  return reachedFrom(place, nodes, group);
+  // An object whose database was deleted has no identity. It calls nobody, so the name is read only at the first call.
+  let here: End | undefined;
+  const get: DurableObjectNamespace["get"] = (id, options) => {
+    here ??= nodeNamed(nameOf(state));
+    return reachedFrom(here.place, nodes, here.group).get(id, options);
+  };
+  return { get, idFromName: (name: string) => nodes.idFromName(name) } as DurableObjectNamespace;
+}
+
+/** An object that an alarm wakes does not know its name, but has stored its identity. */
+function nameOf({ id, storage }: DurableObjectState): string {
+  const query = "SELECT (identity ->> 'cluster') || '/' || (identity ->> 'id') AS name FROM node";
+  return id.name ?? storage.sql.exec<{ name: string }>(query).one().name;
 }
 
 /** The place of an end, as the cuts name it. */

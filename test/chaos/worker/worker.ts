@@ -4,15 +4,24 @@ import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
 import { paths } from "../../../src/transport/calls.ts";
 import worker, { TimberlineDeliverer as Deliverer, TimberlineNode as Node } from "../../../src/worker.ts";
 import { ringByThisClock, setClock } from "./clock.ts";
+import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
 import { type Network, WORKER } from "./network.ts";
 import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./ways.ts";
 
-/** A production node, whose calls to its peers go through the network of the test. */
+const damagePath = "/chaos/damage";
+
+/** A production node, whose calls to its peers go through the network of the test, and whose rows can be damaged. */
 export class TimberlineNode extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     ringByThisClock(ctx.storage);
     const archive = env.ARCHIVE === undefined ? {} : { ARCHIVE: reachedBucket(env.ARCHIVE) };
     super(ctx, { ...env, ...archive, NODES: reachedFromObject(ctx, env.NODES) });
+  }
+
+  override async fetch(request: Request): Promise<Response> {
+    if (new URL(request.url).pathname !== damagePath) return super.fetch(request);
+    if (request.method === "GET") return Response.json(hasDamagedRow(this.ctx.storage));
+    return Response.json(damageRow(this.ctx.storage, await request.json<Damage>()));
   }
 }
 
@@ -29,31 +38,41 @@ export class TimberlineDeliverer extends Deliverer {
   }
 }
 
-/** The object at a place: a node of a group of `main`, or the deliverer. */
-function objectAt(place: number, groupId: string, { NODES, DELIVERERS }: Env): DurableObjectStub {
-  const group = groupNameAt("main", firstSlotOf(`~${groupId}`));
-  if (place !== WORKER) return NODES.get(NODES.idFromName(`${group}/${place}`));
-  return DELIVERERS.get(DELIVERERS.idFromName("main"));
+/** The object that a query names: a node of a group of `main`, or the deliverer. */
+function objectAt(query: URLSearchParams, { NODES, DELIVERERS }: Env): DurableObjectStub {
+  const group = groupNameAt("main", firstSlotOf(`~${query.get("group") ?? "0"}`));
+  const place = Number(query.get("place"));
+  return place === WORKER ? DELIVERERS.getByName("main") : NODES.getByName(`${group}/${place}`);
 }
 
 /**
- * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. `POST /chaos/abort?place=N`
- * crashes node N; place 0 is the object that delivers. It takes `group`, and also reaches a node that is not born yet.
+ * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. The other routes take
+ * `place=N` for node N, and `group`. They also reach a node that is not born yet, or is cut off.
+ *
+ * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database. Place 0 is the object that delivers.
+ * - `PUT /chaos/damage` damages a row, and `GET` tells whether that row is still there.
  */
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    const { pathname, searchParams } = new URL(request.url);
-    if (pathname === "/chaos/network") {
-      const network = (await request.json()) as Network;
-      setClock(network.aheadMs ?? 0);
-      return Response.json(setNetwork(network));
+    const { pathname, search, searchParams } = new URL(request.url);
+    switch (pathname) {
+      case "/chaos/network": {
+        const network = (await request.json()) as Network;
+        setClock(network.aheadMs ?? 0);
+        return Response.json(setNetwork(network));
+      }
+      case "/chaos/abort":
+        // The object dies before it can answer.
+        await objectAt(searchParams, env)
+          .fetch(`https://node${paths.abort}${search}`, { method: "POST" })
+          .catch(() => undefined);
+        return new Response(null, { status: 204 });
+      case damagePath:
+        return objectAt(searchParams, env)
+          .fetch(request.url, { method: request.method, body: (await request.text()) || null })
+          .catch((error: unknown) => Response.json(String(error), { status: 503 }));
+      default:
+        return worker.fetch(request, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
     }
-    if (pathname !== "/chaos/abort")
-      return worker.fetch(request, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
-    // The object dies before it can answer.
-    await objectAt(Number(searchParams.get("place")), searchParams.get("group") ?? "0", env)
-      .fetch(`https://node${paths.abort}`, { method: "POST" })
-      .catch(() => undefined);
-    return new Response(null, { status: 204 });
   },
 };

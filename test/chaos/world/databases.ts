@@ -1,6 +1,6 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
-import { DatabaseSync, type DatabaseSyncOptions } from "node:sqlite";
+import { DatabaseSync } from "node:sqlite";
 import type { Identity } from "../../../src/raft/configuration.ts";
 import { groupName } from "./groups.ts";
 
@@ -11,18 +11,19 @@ const lockedMs = 10_000;
 export function useDatabases<T>(
   directory: string,
   group: string | null,
-  options: DatabaseSyncOptions,
   use: (database: DatabaseSync, node: number, group: string) => T,
 ): readonly T[] {
   const files = globSync(join(directory, "data/do/timberline-TimberlineNode/*.sqlite"));
   const ofNodes = files.filter((file) => !file.endsWith("metadata.sqlite"));
   return ofNodes.flatMap((file) => {
-    const database = new DatabaseSync(file, { timeout: lockedMs, ...options });
+    const database = new DatabaseSync(file, { timeout: lockedMs, readOnly: true });
     try {
       // A split may be cancelled before a node of the new group has its tables.
       if (database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node'").get() === undefined) return [];
-      const node = database.prepare("SELECT identity FROM node").get() as { readonly identity: string };
-      const { id, cluster } = JSON.parse(node.identity) as Identity;
+      const node = database.prepare("SELECT identity FROM node").get();
+      // Its database was deleted.
+      if (node === undefined) return [];
+      const { id, cluster } = JSON.parse(String(node.identity)) as Identity;
       return group === null || cluster === groupName(group) ? [use(database, id, cluster)] : [];
     } finally {
       database.close();

@@ -53,7 +53,9 @@ const platformFaults: readonly FaultKind[] = ["late alarms", "retried calls", "t
 /** Faults that take long, each with the share of the seeds that have it. */
 const rareFaults: readonly (readonly [FaultKind, number])[] = [
   ["kill process", 0.15],
-  ["flip bits", 0.2],
+  ["lose storage", 0.4],
+  ["damage a row", 0.5],
+  ["damage a row", 0.2],
 ];
 
 /** Draws all that a seed decides. `batches`: of all writers together. */

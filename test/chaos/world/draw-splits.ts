@@ -5,7 +5,12 @@ import { nameAfter } from "./groups.ts";
 import type { FaultKind, FaultPlan, LogPlan, Plan, SplitPlan } from "./plan.ts";
 
 /** Faults that need the id of the new group, so they come after a split by hand has begun. */
-const ofNewGroup: readonly FaultKind[] = ["crash new nodes", "crash new nodes", "cancel the split"];
+const ofNewGroup: readonly FaultKind[] = [
+  "crash new nodes",
+  "crash new nodes",
+  "erase a new node",
+  "cancel the split",
+];
 
 /** Faults that may come before or after the beginning of any split. */
 const ofOldGroup: readonly FaultKind[] = [
@@ -16,6 +21,8 @@ const ofOldGroup: readonly FaultKind[] = [
   "kill process",
   "move leadership",
   "replace a member",
+  "lose storage",
+  "damage a row",
   "cut off a node",
   "cut off from peers",
   "cut the groups apart",

@@ -5,9 +5,9 @@ import { statusOf } from "../../cluster/requests.ts";
 import { bothWays, type Network, OTHER_GROUPS, type Troubles, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";
 import { backUp } from "./backup.ts";
-import { flipBits } from "./bits.ts";
 import { fillStorage } from "./fill-storage.ts";
 import { groupName, groupQuery, groupWith } from "./groups.ts";
+import { damageRow, loseStorage } from "./healing.ts";
 import type { FaultPlan } from "./plan.ts";
 import { PATIENCE_MS, type Scene } from "./scene.ts";
 import { besideSplit } from "./splits.ts";
@@ -86,11 +86,12 @@ async function cause(
     case "kill process":
       await scene.cluster.kill();
       return scene.cluster.start();
-    case "flip bits":
-      await scene.cluster.kill();
-      // Always those of one node, because the others must have good copies.
-      flipBits(scene.cluster.directory, group, nodes[0] ?? 0, scene.randomOf(`bits ${scene.settled}`));
-      return scene.cluster.start();
+    case "lose storage":
+      await loseStorage(scene, group, place);
+      return;
+    case "damage a row":
+      await damageRow(scene, group, place);
+      return;
     case "replace a member":
       return replace(scene, group, node);
     case "fill the storage":
@@ -115,6 +116,9 @@ async function cause(
       return disturb(scene, { cuts: [], trouble: 0, losesArchive: true });
     case "crash new nodes":
       return into === undefined ? undefined : crashNew(scene, into, place);
+    case "erase a new node":
+      if (into !== undefined) await ask(scene, "POST", `/chaos/abort?erase&place=${place + 1}&group=${into}`);
+      return;
     case "cut the groups apart":
       return cut(nodes.flatMap((one) => bothWays(one, OTHER_GROUPS)));
     case "cancel the split":

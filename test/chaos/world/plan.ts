@@ -115,12 +115,16 @@ export type FaultKind =
   | "two lives"
   /** For a while, the clock is some seconds ahead or behind. */
   | "shift the clock"
-  /** While the process is down, some rows of one node are damaged. */
-  | "flip bits"
+  /** The database of one node is deleted. Nobody but the cluster itself replaces the node. */
+  | "lose storage"
+  /** A bit flips in one row of one node. */
+  | "damage a row"
   /** For a while, calls to the archive fail. */
   | "lose the archive"
   /** The nodes of the group that is being split off crash, born or not. */
   | "crash new nodes"
+  /** The database of one of them is deleted. */
+  | "erase a new node"
   /** For a while, the nodes of a group and those of all others don't reach each other. */
   | "cut the groups apart"
   | "cancel the split"

@@ -3,7 +3,7 @@ import { useDatabases } from "./databases.ts";
 
 /** The rows of the databases of a group's nodes, read beside the running process. */
 export function readReplicas(directory: string, group = "0"): readonly Replica[] {
-  return useDatabases(directory, group, { readOnly: true }, (database, node) => {
+  return useDatabases(directory, group, (database, node) => {
     // The nodes of a new group pull from different replicas, which may have removed different dead rows.
     const pulled = "iif(identity ->> 'origin' IS NULL, 0, snapshot_index)";
     const mark = database.prepare(`SELECT max(judged_index, ${pulled}) AS judged FROM node`).get();
@@ -18,7 +18,7 @@ export function readReplicas(directory: string, group = "0"): readonly Replica[]
 /** The nodes of new groups that are not born, and have not given up either. */
 export function readPullers(directory: string): readonly string[] {
   const isPulling = "phase = 'prepared' AND identity ->> 'origin' IS NOT NULL AND is_removed = 0";
-  return useDatabases(directory, null, { readOnly: true }, (database, node, group) =>
+  return useDatabases(directory, null, (database, node, group) =>
     database
       .prepare(`SELECT 1 FROM node WHERE ${isPulling}`)
       .all()

@@ -67,6 +67,8 @@ export class Scene {
     cluster.onLog = (message) => {
       this.say(() => `the Worker: ${message}`);
       if (message.startsWith(refusalNotice)) this.faults.push(message);
+      const [, fault] = /says "(.+)": node \d+ replaces it/.exec(message) ?? [];
+      if (fault !== undefined) this.marks.count(`replaced by the cluster: ${fault}`);
       // The runtime starts again by itself.
       if (message.startsWith("*** Fatal")) this.marks.count("the runtime broke");
     };

@@ -1,0 +1,70 @@
+import { currentLeader, untilServed } from "../../../src/local/requests.ts";
+import { statusOf } from "../../cluster/requests.ts";
+import { ask } from "./ask.ts";
+import { groupQuery } from "./groups.ts";
+import { PATIENCE_MS, type Scene } from "./scene.ts";
+import { until } from "./until.ts";
+
+/** The regions of the three nodes with which each group begins, sorted. */
+const regions = "enam,weur,wnam";
+/** Shorter than the time after which a group falls asleep, ms. */
+const pollMs = 200;
+
+/** Deletes the database of a member. `place`: see `victimIn`. Returns the member. */
+export async function loseStorage(scene: Scene, group: string, place: number): Promise<number> {
+  const node = await victimIn(scene, group, place);
+  await ask(scene, "POST", `/v1/local/nodes/${node}/abort?erase=true&group=${group}`);
+  return node;
+}
+
+/** Flips a bit in a row of a member, which keeps running. With `log`, in a batch of that log. Returns the member. */
+export async function damageRow(scene: Scene, group: string, place: number, log?: string): Promise<number> {
+  const node = await victimIn(scene, group, place);
+  const seed = scene.randomOf(`damage ${scene.settled}`).below(2 ** 31);
+  await ask(scene, "PUT", `/chaos/damage?place=${node}&group=${group}`, { seed, log });
+  return node;
+}
+
+/** The member at a place; place 0 is the leader. Waits until the group has healed, so that only a minority is ever bad. */
+async function victimIn(scene: Scene, group: string, place: number): Promise<number> {
+  const [flaw] = await flawsLeft(scene, group);
+  if (flaw !== undefined) throw new Error(`group ${group}: ${flaw}`);
+  const { url } = scene.cluster;
+  if (place === 0) return (await currentLeader(url, {}, groupQuery(group))).leader;
+  const { voters } = (await statusOf(url, groupQuery(group))).configuration;
+  return voters[place % voters.length] ?? 0;
+}
+
+/**
+ * Waits until a group has a sound voter in each of its regions, and no other member. Returns what is still wrong after
+ * `patienceMs`. It sends no command. It only reads, because nodes check their rows and their peers only while they are awake.
+ */
+export async function flawsLeft(
+  scene: Scene,
+  group: string,
+  patienceMs = PATIENCE_MS,
+): Promise<readonly string[]> {
+  const { url } = scene.cluster;
+  let flaws: readonly string[] = [];
+  const isHealed = async (): Promise<boolean> => {
+    flaws = await flawsIn(url, group);
+    if (flaws.length > 0) await fetch(new URL("/v1/logs?limit=1", url)).then((answer) => answer.text());
+    return flaws.length === 0;
+  };
+  await until(isHealed, patienceMs, pollMs);
+  return flaws.map((flaw) => `the group does not heal: ${flaw}`);
+}
+
+async function flawsIn(url: string, group: string): Promise<readonly string[]> {
+  const { configuration, members } = await statusOf(url, groupQuery(group));
+  if (configuration.state !== "stable") return [`its configuration is ${configuration.state}`];
+  const found = String(members.map(({ region }) => region).toSorted());
+  if (found !== regions || configuration.voters.length !== members.length)
+    return [`its members are in ${found}`];
+  const flaws = members.map(async ({ id, state }) => {
+    if (state !== "started") return [`node ${id} is ${state}`];
+    const isDamaged = await untilServed<boolean>(new URL(`/chaos/damage?place=${id}&group=${group}`, url));
+    return isDamaged ? [`node ${id} has a damaged row`] : [];
+  });
+  return (await Promise.all(flaws)).flat();
+}
