@@ -56,7 +56,7 @@ export function boot(init: RaftInit, now: number): State {
   return state;
 }
 
-export const noEffects = (): Effects => ({
+const noEffects = (): Effects => ({
   hardStateChanged: false,
   sleepChanged: false,
   truncateFrom: null,

@@ -204,7 +204,7 @@ const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Ref
 });
 
 /** The group that has a slot. */
-export function groupAt(groups: readonly Cluster[], slot: number): Cluster {
+function groupAt(groups: readonly Cluster[], slot: number): Cluster {
   const group = groups.findLast(({ name }) => firstSlotOf(name) <= slot);
   if (group === undefined) throw new Error(`no group has the slot ${slot}`);
   return group;

@@ -83,7 +83,7 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
 
   /** Splits a group, and waits until the step `split` is in the log of its leader. */
   beginSplit(group = "main"): void {
-    // A new group must first wake up, and delete the logs of the old one.
+    // A new group must first delete the logs of the old one.
     this.fleet.ask(`${group}/1`, { kind: "read-index" });
     this.fleet.until(() => this.stepAt(`${group}/1`) === undefined);
     expect(this.fleet.ask(`${group}/1`, { kind: "split" })).toMatchObject({ kind: "split" });

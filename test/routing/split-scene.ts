@@ -13,16 +13,11 @@ export let nodes: FleetNodes;
 /** The isolate that gets the requests of this file's functions. */
 export let api: Harness;
 
-/** Later requests go to this isolate, or else to a new one. */
-export function useIsolate(isolate = nodes.isolate()): void {
-  api = isolate;
-}
-
 /** Begins with one group. Its logs `low` and `high` each have their name as a record. */
 export async function beginScene(): Promise<void> {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
   nodes = new FleetNodes();
-  useIsolate();
+  api = nodes.isolate();
   for (const name of [low, high]) {
     await put(name);
     await api.appendRecords(name, { data: name });

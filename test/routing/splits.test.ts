@@ -80,6 +80,17 @@ test("the status says that a new group is lost if all its nodes lose their stora
   expect(await dataOf(low)).toEqual([low]);
 });
 
+test("the status wakes a new group that has lost the alarm for its clearing", async () => {
+  nodes.beginSplit();
+  nodes.fleet.until(() => nodes.stepAt("main~8/1") === "clearing");
+  nodes.fleet.host("main~8/1").alarmAt = null;
+  nodes.fleet.pass(3_000);
+  expect(nodes.stepAt("main~8/1")).toBe("clearing");
+  await api.send("GET", "/v1/cluster");
+  nodes.fleet.pass(3_000);
+  expect(nodes.stepAt("main~8/1")).toBeUndefined();
+});
+
 describe("a tenant", () => {
   const path = "/v1/cluster/tenants/log-";
   const limit = (logs: number) => api.sendJson("PUT", `${path}/limits`, { logs });

@@ -4,6 +4,7 @@ import { isMember } from "../../raft/configuration.ts";
 import { type Cluster, groupsOf } from "../../routing/cluster.ts";
 import { membersFound, type Survey } from "../../routing/survey.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
+import type { NodeAddress } from "../../transport/protocol.ts";
 
 /** A group, and what its nodes report. */
 export interface Surveyed {
@@ -37,15 +38,22 @@ export async function surveyGroup(at: Visit, heard?: () => void): Promise<Survey
     await api.world.sleep(birth.pauseMs);
     seen = await askMembers(at, leftMs(at), heard);
   }
-  const members = membersFound(seen, cluster);
-  const sleepers = members.filter(({ id }) =>
-    seen.statuses.some(({ identity, asleep }) => asleep && identity.id === id),
-  );
-  const [first] = sleepers;
+  const sleeper = toWake(seen, cluster);
   // No deadline: a leader that hangs may have used up the time of this call.
-  if (seen.leader === null && first !== undefined && sleepers.length > members.length / 2)
-    await api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, cluster, first);
+  if (sleeper !== undefined)
+    await api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, cluster, sleeper);
   return seen;
+}
+
+/** The member to wake, if a sleep hides that the leader is gone. Or the leader of a new group, whose alarm for the clearing may be lost. */
+function toWake(seen: Survey, group: Cluster): NodeAddress | undefined {
+  const { leader, statuses } = seen;
+  const members = membersFound(seen, group);
+  const sleepers = members.filter(({ id }) =>
+    statuses.some(({ identity, asleep }) => asleep && identity.id === id),
+  );
+  if (leader !== null) return leader.split && sleepers.find(({ id }) => id === leader.identity.id);
+  return sleepers.length > members.length / 2 ? sleepers[0] : undefined;
 }
 
 /** Whether a member of a group that is split off has not started. */

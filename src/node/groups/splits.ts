@@ -89,14 +89,9 @@ export class Splits {
     return this.all.find(isDue) ?? null;
   }
 
-  /** The split by which this group began, if it was split off. */
-  get own(): Split | undefined {
-    return this.all.find(({ at }) => at === this.#first.from);
-  }
-
   /** The entry with which this group began, if it was split off; else 0. */
   get bornAt(): Index {
-    const { own } = this;
+    const own = this.all.find(({ at }) => at === this.#first.from);
     return toIndex(own === undefined ? 0 : own.steps.split + 1);
   }
 

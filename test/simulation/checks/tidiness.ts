@@ -30,8 +30,7 @@ export class Tidiness {
 
   /**
    * The bucket has the volumes that readers may need, and nothing else, but for objects of a leader with records that can still be
-   * read: it may yet propose their entries. Without CheckQuorum, one that was deposed never learns that it can't. After a change of
-   * members, a removed node may hold the entry of any such object.
+   * read: it may yet propose their entries. Without CheckQuorum, one that was deposed never learns that it can't.
    */
   #isArchiveClean(last: number, machines: readonly Machine[]): boolean {
     const lives = [...this.#replay.names.values()].flat();
@@ -40,13 +39,11 @@ export class Tidiness {
       return life.volumes.flatMap(({ volume }) => (volume.until > first ? nameOf(life.id, volume) : []));
     });
     const led = machines.flatMap(({ leads, status }) => (leads ? (status?.currentTerm ?? []) : []));
-    const entries = Array.from({ length: last }, (_, at) => this.#oracle.committed(at + 1).entry);
-    const isReconfigured = entries.some(({ kind }) => kind === "configuration");
     const mayFollow = (name: string): boolean => {
       const named = parseName(name);
       const life = lives.find(({ id }) => id === named?.log);
       if (named === null || life === undefined || named.until <= firstNeeded(life, last)) return false;
-      return led.includes(named.term) || isReconfigured;
+      return led.includes(named.term);
     };
     const objects = [...this.#bucket.objects.keys()].filter(
       (name) => needed.includes(name) || !mayFollow(name),

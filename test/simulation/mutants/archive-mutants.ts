@@ -49,13 +49,6 @@ export const archiveMutants: readonly Mutant[] = [
     fault: "return bytes.length === length || crc32c(bytes) === checksum;",
   },
   {
-    name: "a volume goes before all members know of the trim",
-    suits: hasVolumes,
-    file: "src/node/archive/reclaimer.ts",
-    original: "Math.min(commitIndex, role.durableIndex, ...held)",
-    fault: "Math.min(commitIndex, ...held.slice(0, 0))",
-  },
-  {
     name: "archived rows stay",
     file: "src/storage/dead.ts",
     original: "removed += removeArchived(judgement, log, rowsMax - removed);",

@@ -48,4 +48,12 @@ export const testedMutants: readonly TestedMutant[] = [
     tests: "test/raft/membership.test.ts",
     named: "its removal for good",
   },
+  {
+    name: "a volume goes before all members know of the trim",
+    file: "src/node/archive/reclaimer.ts",
+    original: "Math.min(commitIndex, role.durableIndex, ...held)",
+    fault: "Math.min(commitIndex, ...held.slice(0, 0))",
+    tests: "test/node/archive.test.ts",
+    named: "while a member was absent",
+  },
 ];
