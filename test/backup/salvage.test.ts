@@ -61,11 +61,10 @@ class Scene extends FleetNodes {
     return { groups: facts.salvaged, text, logs, path };
   }
 
-  /** Changes the data of the row that has this text. */
-  damage(node: string, text: string): void {
-    this.fleet
-      .host(node)
-      .database.sql.exec("UPDATE entries SET data = x'00' WHERE instr(data, CAST(? AS BLOB)) > 0", text);
+  /** Changes a column of the row that has this text. The node then starts again, and may find that. */
+  damage(node: string, text: string, change = "data = x'00'"): void {
+    this.fleet.damage(node, `UPDATE entries SET ${change} WHERE instr(data, CAST(? AS BLOB)) > 0`, text);
+    this.fleet.restart(node);
   }
 }
 
@@ -180,15 +179,40 @@ describe("a salvage of one group", () => {
   });
 
   test.each([
+    [
+      "prefers a sound survivor to a damaged one with the same log",
+      [1],
+      { from: 3, losses: [] },
+      ["h0", "rotten", "h2"],
+    ],
+    ["reads a node that knows that it is damaged", [1, 3], { from: 2, losses: [{ log: high }] }, ["h2"]],
+  ])("%s", async (_, lost, group, records) => {
+    const scene = await lived();
+    await scene.append(high, "rotten", "h2");
+    scene.fleet.pass(1_000);
+    scene.wipe("main", ...lost);
+    scene.damage("main/2", "rotten", "term = 77");
+    expect(scene.fleet.node("main/2").status()?.damage).toBeDefined();
+    expect(await scene.salvage()).toMatchObject({ logs: { [high]: records }, groups: [group] });
+  });
+
+  test("names the log of a last row whose term is damaged, although the node's log seems to end before it", async () => {
+    const scene = await lived();
+    await scene.append(high, "rotten");
+    scene.fleet.pass(1_000);
+    scene.wipe("main", 1, 2);
+    scene.damage("main/3", "rotten", "term = 77");
+    expect(await scene.salvage()).toMatchObject({ logs: all, groups: [{ losses: [{ log: high }] }] });
+  });
+
+  test.each([
     ["the last batch of its source", "kind = 'append' AND count > 0", { [high]: [] }],
     ["the state of its source", "kind = 'create'", {}],
   ])("saves a fork's own records without %s", async (_, isRow, source) => {
     const scene = await lived();
     scene.wipe("main", 1, 2);
     const ofSource = `log = (SELECT log FROM entries WHERE name = '${high}')`;
-    scene.fleet
-      .host("main/3")
-      .database.sql.exec(`UPDATE entries SET checksum = checksum + 1 WHERE ${isRow} AND ${ofSource}`);
+    scene.fleet.damage("main/3", `UPDATE entries SET checksum = checksum + 1 WHERE ${isRow} AND ${ofSource}`);
     const { logs, text } = await scene.salvage();
     expect(logs).toEqual({ [low]: all[low], [fork]: ["f1"], ...source });
     expect(text).toContain(`${high} has an unreadable row`);

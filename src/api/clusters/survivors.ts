@@ -32,7 +32,7 @@ const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" &&
  */
 export async function survivorOf(at: Visit): Promise<Status | null> {
   const { statuses, found } = await surveyOf(at);
-  const damage = (status: Status): number => Number("isDamaged" in status && status.isDamaged === true);
+  const damage = (status: Status): number => Number(status.damage !== undefined);
   const [survivor = null] = statuses
     .filter(hasLog)
     .sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || damage(a) - damage(b));
