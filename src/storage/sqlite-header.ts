@@ -1,3 +1,4 @@
+import table from "crc-32/crc32c.js";
 import type { LogId, Seq } from "../log/types.ts";
 import { crc32c } from "../raft/crc32c.ts";
 import type { Index, Term } from "../raft/types.ts";
@@ -48,20 +49,30 @@ export const headerColumns = [...scalars, "state", "header_checksum"].join(", ")
 /** How many these are. */
 export const headerLength = scalars.length + 2;
 
-const encoder = new TextEncoder();
+/** All checksums share this buffer: a new buffer costs more than the checksum. */
+const words = new Float64Array(32);
+const wordBytes = new Uint8Array(words.buffer);
 
-/** CRC-32C over numbers, texts and nulls. `before` is as for `crc32c`. */
-export const checksumOfValues = (values: readonly unknown[], before = 0): number =>
-  crc32c(encoder.encode(JSON.stringify(values)), before);
+/** CRC-32C over the first `length` of at most 32 values: whole numbers, texts and nulls. `before` is as for `crc32c`. */
+export function checksumOfValues(values: readonly unknown[], length = values.length, before = 0): number {
+  for (let at = 0; at < length; at += 1) words[at] = wordOf(values[at]);
+  return crc32c(wordBytes.subarray(0, length * words.BYTES_PER_ELEMENT), before);
+}
+
+/** Texts and null get fractions, which no column has. SQLite has no −0. */
+function wordOf(value: unknown): number {
+  if (typeof value === "number") return value + 0;
+  return typeof value === "string" ? table.str(value) + 0.5 : 0.25;
+}
 
 function checksumOf(values: readonly unknown[], state: Header["state"]): number {
-  return checksumOfValues(values, state === null ? 0 : crc32c(new Uint8Array(state)));
+  return checksumOfValues(values, scalars.length, state === null ? 0 : crc32c(new Uint8Array(state)));
 }
 
 /** Whether a row that begins with `headerColumns` has the header that was written. */
 export function hasIntactHeader(row: readonly SqlValue[]): boolean {
   const { length } = scalars;
-  return checksumOf(row.slice(0, length), row[length] as Header["state"]) === row[length + 1];
+  return checksumOf(row, row[length] as Header["state"]) === row[length + 1];
 }
 
 /** The header of a row that begins with `headerColumns`. Throws `StorageError` if it is damaged. */

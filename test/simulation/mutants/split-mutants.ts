@@ -161,7 +161,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "decay: the checksum of a header is not checked",
     file: "src/storage/sqlite-header.ts",
-    original: 'checksumOf(row.slice(0, length), row[length] as Header["state"]) === row[length + 1]',
+    original: 'checksumOf(row, row[length] as Header["state"]) === row[length + 1]',
     fault: "length > 0",
     seed: 3,
   },
