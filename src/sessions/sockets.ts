@@ -165,7 +165,7 @@ export class Sockets implements SocketFace, SessionNode {
   }
 
   settled(): void {
-    if (this.#sessions.size > 0 && this.#parts.node.replica?.isOut) this.#closeAll();
+    if (this.#sessions.size > 0 && (this.#parts.node.replica?.isOut ?? true)) this.#closeAll();
     this.#endExpired();
     this.tails.settled();
     this.#parts.node.followed(this.tails.hasSubscribers);
@@ -218,7 +218,7 @@ export class Sockets implements SocketFace, SessionNode {
   /** A removed node learns of no more commits, so its clients must continue at another node. */
   #closeAll(): void {
     for (const [socket, session] of [...this.#sessions]) {
-      session.close(closeCodes.moved, "the node was removed");
+      session.close(closeCodes.moved, "the node is no member any more");
       this.#remove(socket);
     }
   }

@@ -132,11 +132,12 @@ function parseJson<T>(json: string, what: string): T {
   }
 }
 
-/** The last entry of the log. If its header is damaged, its term is not known, and the row before it counts. */
+/** The last entry of the log. If its header is damaged, the term of the row before it counts. */
 function readEnd(sql: Sql, { index, term }: SnapshotMark): Pick<Boot, "lastIndex" | "lastTerm"> {
   const query = `SELECT ${headerColumns} FROM entries WHERE idx > ? ORDER BY idx DESC LIMIT 2`;
-  const [last] = rowsOf(sql, query, index).filter(hasIntactHeader).map(toHeader);
-  return { lastIndex: last?.idx ?? index, lastTerm: last?.term ?? term };
+  const rows = rowsOf(sql, query, index);
+  const [intact] = rows.filter(hasIntactHeader).map(toHeader);
+  return { lastIndex: (rows[0]?.[0] as Index | undefined) ?? index, lastTerm: intact?.term ?? term };
 }
 
 /**

@@ -137,5 +137,5 @@ describe("a wrong value in the node's own row", () => {
 it("a storage that is marked as damaged loads, and takes no term from a damaged row", () => {
   const storage = withWrong("entries", "term", `idx = ${end}`);
   storage.markDamaged("why");
-  expect(storage.load()).toMatchObject({ damage: "why", lastIndex: end - 1, lastTerm: 1 });
+  expect(storage.load()).toMatchObject({ damage: "why", lastIndex: end, lastTerm: 1 });
 });

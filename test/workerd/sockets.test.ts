@@ -194,6 +194,15 @@ describe("a node", () => {
     told.mockRestore();
   });
 
+  it("that finds damage as it starts sends the clients elsewhere that have outlived its memory", async () => {
+    const { cluster, follower } = await started();
+    const client = await Client.follow(cluster, follower, await beginning(cluster, follower));
+    await cluster.inside(follower, ({ storage }) => void storage.sql.exec("UPDATE node SET step_sum = 1"));
+    await evictDurableObject(cluster.stub(follower));
+    await expect.poll(async () => (await cluster.status(follower))?.damage).toContain("is damaged");
+    await client.untilClosed();
+  });
+
   it("that is removed sends its clients elsewhere", async () => {
     const { cluster, leader, follower } = await started();
     const clients = [
@@ -203,7 +212,7 @@ describe("a node", () => {
     const change = { add: [], remove: [follower], expectedIndex: null };
     expect(await cluster.ask(leader, { kind: "members", change })).toMatchObject({ kind: "members" });
     for (const client of clients)
-      expect(await client.untilClosed()).toEqual({ code: 1012, reason: "the node was removed" });
+      expect(await client.untilClosed()).toEqual({ code: 1012, reason: "the node is no member any more" });
     await expect(Client.open(cluster, follower)).rejects.toThrow("404");
   });
 
