@@ -141,8 +141,6 @@ export default defineConfig(({ mode }) => ({
         plugins: [
           cloudflareTest({
             main: "./test/workerd/worker.ts",
-            // The runtime would print each crash that a test asks for, and it does not know which test that was.
-            verbose: process.argv.includes("--silent=false"),
             wrangler: { configPath: "./wrangler.toml" },
             miniflare: {
               bindings: {
@@ -165,6 +163,7 @@ export default defineConfig(({ mode }) => ({
         ],
         test: {
           name: "workerd",
+          globalSetup: "test/suite/quiet-runtime.ts",
           include: filesIn(mode, ["test/workerd/**/*.test.ts"]),
           ...patience,
         },
