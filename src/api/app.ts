@@ -63,6 +63,7 @@ const modules = [
   }),
   routesIn(() => import("./clusters/backup.ts"), "cluster", { backupCluster: `get ${cluster}/backup` }),
   routesIn(() => import("./clusters/restore.ts"), "cluster", { restoreLogs: `post ${cluster}/restore` }),
+  routesIn(() => import("./clusters/purge.ts"), "cluster", { purgeCluster: `post ${cluster}/purge` }),
   routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
   routesIn(() => import("./service/root.ts"), "page", { pageFile: "get /page/{file}" }),
   routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz", readyz: "get /readyz" }),

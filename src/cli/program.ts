@@ -11,6 +11,7 @@ import { dev, init } from "./commands/dev.ts";
 import { groups } from "./commands/groups.ts";
 import { logs } from "./commands/logs.ts";
 import { members, transfer } from "./commands/members.ts";
+import { purge } from "./commands/purge.ts";
 import { read, tail } from "./commands/read.ts";
 import { snapshot } from "./commands/snapshot.ts";
 import { doctor, status } from "./commands/status.ts";
@@ -40,6 +41,7 @@ const sections = {
     transfer,
     backup,
     restore,
+    purge,
     tenants,
     context,
   },

@@ -38,6 +38,16 @@ export interface SplitPlanned {
   readonly into: string;
 }
 
+/** What a purge has erased. After a failed attempt, it is only the rest. */
+export interface Purged {
+  /** The ids of the groups that had nodes. */
+  readonly groups: readonly string[];
+  /** How many nodes were erased. */
+  readonly nodes: number;
+  /** How many objects were deleted from the archive. */
+  readonly volumes: number;
+}
+
 /** The options of a request about the nodes of one group. */
 export interface InGroup extends Signalled {
   /** Only for a cluster with several groups: the group's id, as the status lists it. @default the first group */
@@ -147,6 +157,16 @@ export class Cluster {
   async cancelSplit(into: string, { group = "0", signal }: InGroup = {}): Promise<void> {
     const path = `${this.#splits(group)}/${encodeURIComponent(into)}`;
     await this.#connection.ask("DELETE", path, { signal, isRepeatable: true });
+  }
+
+  /**
+   * Erases a cluster that the Worker served before its variable `CLUSTER` was changed, and its archive. **That can't be undone.**
+   * Backups stay. The name that is in use gets the problem `cluster-in-use`. After a failure, call it again.
+   * @example const { nodes, volumes } = await cluster.purge("main");
+   */
+  purge(name: string, { signal }: Signalled = {}): Promise<Purged> {
+    const question = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
+    return this.#connection.ask("POST", "cluster/purge", question);
   }
 
   #splits(group: string): string {

@@ -11,6 +11,7 @@ export type {
   Limits,
   MembersChange,
   MembersChanged,
+  Purged,
   SplitPlanned,
   Tenant,
 } from "./cluster.ts";

@@ -146,6 +146,12 @@ export const clusterProblems = {
     description:
       "The first request for logs does that, such as GET /v1/logs. If the cluster had logs before, check the variable `CLUSTER`.",
   },
+  "cluster-in-use": {
+    status: 409,
+    title: "The cluster is in use",
+    description:
+      "The variable `CLUSTER` names it, and only an earlier cluster can be purged. To erase this one, give `CLUSTER` another name and deploy first. Nothing happened.",
+  },
   "group-not-found": {
     status: 404,
     title: "There is no such group",

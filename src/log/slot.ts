@@ -19,7 +19,7 @@ export function slotOf(name: string): number {
 
 /**
  * A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose records it reads. System
- * logs have slot 0, which never moves: only the first group has records in them, and no other group may sweep their volumes.
+ * logs have slot 0, which never moves.
  */
 export const slotOfLife = ({ name, state }: Pick<Life, "name" | "state">): number =>
   state.fork?.slot ?? state.slot ?? (systemLogs.includes(name) ? 0 : slotOf(name));

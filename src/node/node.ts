@@ -305,7 +305,7 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   const { cuts } = member.splits;
   const split = member.splitter.status;
   const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
-  return { ...status, cuts, ...rare };
+  return { ...status, cuts, plannedSlots: member.splits.all.map(({ at }) => at), ...rare };
 }
 
 /** Only a leader knows the state of its peers. */

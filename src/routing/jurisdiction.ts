@@ -1,7 +1,7 @@
 import { type Env, isLocal } from "../http/env.ts";
 import { Problem } from "../http/problem.ts";
 import { firstSlotOf } from "../log/slot.ts";
-import { jurisdictionAt } from "../transport/calls.ts";
+import { eraseNode, jurisdictionAt } from "../transport/calls.ts";
 import type { NodeAddress } from "../transport/protocol.ts";
 import { isJurisdiction, type Jurisdiction, regionsWithin } from "./regions.ts";
 
@@ -53,7 +53,7 @@ function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamesp
 }
 
 /** The nodes of the first group outside of all jurisdictions that keep the mark. Each has it, in case another loses its storage. */
-export const markers = [1, 2, 3];
+const markers = [1, 2, 3];
 
 /**
  * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with a wrong variable
@@ -73,6 +73,12 @@ export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promis
   await ask(env, { ...node, id: 0 }, false);
   // All are asked before one is marked: an empty object may be a lost member of a cluster that runs.
   for (const marks of [false, true]) for (const id of markers) await ask(env, { ...node, id }, marks);
+}
+
+/** Erases the marks of a purged cluster. Throws `TransportError`. */
+export async function eraseMarks(env: NodesEnv, cluster: string): Promise<void> {
+  if (inForce(env) !== "")
+    await Promise.all(markers.map((id) => eraseNode(env.NODES, { cluster, id, region: "" })));
 }
 
 /** The jurisdiction that the objects really are in; empty: none. */

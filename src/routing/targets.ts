@@ -157,7 +157,7 @@ function lastIf(
  */
 export class Roster {
   readonly #newest = new Map<string, { readonly cluster: Cluster; readonly index: Index }>();
-  /** The groups of each cluster in the order of their slots, by the name of any of them. */
+  /** The groups of a cluster in the order of their slots, by the name of any of them. */
   readonly #groups = new Map<string, readonly Cluster[]>();
 
   /**

@@ -1,6 +1,7 @@
 /// <reference lib="esnext.typedarrays" />
 
 import { isRefused } from "../log/outcome.ts";
+import { clusterNameOf } from "../log/slot.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Message } from "../raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
@@ -63,6 +64,15 @@ export function stubOf(
 ) {
   const hint = region === "" ? {} : { locationHint: region as DurableObjectLocationHint };
   return objects.get(objects.idFromName(name), { ...hint, retry });
+}
+
+/**
+ * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments can share a bucket
+ * even if their clusters have the same name. All groups of a cluster have the same prefix, so that a split moves no object.
+ */
+export function archivePrefix(nodes: DurableObjectNamespace, group: string): string {
+  const cluster = clusterNameOf(group);
+  return `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
 }
 
 /** Sends messages to a peer and returns its answers. Throws `TransportError`. */

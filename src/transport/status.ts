@@ -34,6 +34,8 @@ export interface Status {
   readonly counters: Counters;
   /** The committed splits that the node knows. Absent: none. */
   readonly cuts?: readonly Cut[];
+  /** The first slots of all groups that were planned, for a purge. Even the nodes of a cancelled split are there. Absent: none. */
+  readonly plannedSlots?: readonly number[];
   /** A member has told the node that it was removed. Its own configuration may not show that. Or a new group's node will never be born. */
   readonly isRemoved?: true;
   /** What the node has found wrong with its storage. It takes no part any more. */

@@ -4,13 +4,14 @@ import type { z } from "zod";
 import type { configurationOutput } from "../../src/api/clusters/configuration-output.ts";
 import type { leaderOutput } from "../../src/api/clusters/leadership.ts";
 import type { membersOutput } from "../../src/api/clusters/members.ts";
+import type { purgeOutput } from "../../src/api/clusters/purge.ts";
 import type { splitOutput } from "../../src/api/clusters/splits.ts";
 import { memberFacts, type statusOutput } from "../../src/api/clusters/status.ts";
 import type { consumerOutput } from "../../src/api/consumers.ts";
 import type { changedOutput } from "../../src/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../src/api/logs/schemas.ts";
 import type { Appended } from "../../src/client/appending.ts";
-import type { Leadership, MembersChanged, SplitPlanned } from "../../src/client/cluster.ts";
+import type { Leadership, MembersChanged, Purged, SplitPlanned } from "../../src/client/cluster.ts";
 import type { ClusterConfiguration, ClusterStatus, Region } from "../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../src/client/consumer.ts";
 import { camelCased, type Problem, problemIn } from "../../src/client/errors.ts";
@@ -51,6 +52,7 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<ClusterStatus>().toEqualTypeOf<Told<typeof statusOutput>>();
   expectTypeOf<MembersChanged>().toEqualTypeOf<Told<typeof membersOutput>>();
   expectTypeOf<Leadership>().toEqualTypeOf<Told<typeof leaderOutput>>();
+  expectTypeOf<Purged>().toEqualTypeOf<Told<typeof purgeOutput>>();
   expectTypeOf<SplitPlanned>().toEqualTypeOf<Told<typeof splitOutput>>();
   expectTypeOf<Told<typeof subscriptionOutput>>().toExtend<SubscriptionReport>();
   expectTypeOf<Told<typeof subscriptionsOutput>["subscriptions"][number]>().toExtend<

@@ -134,6 +134,16 @@ describe("a Worker with a jurisdiction", () => {
     expect(placesOfSecret()).toEqual(["eu"]);
     expect(await send(local, eu, `GET /v1/logs/${secret}`)).toBe("200");
   });
+
+  test("purges an earlier cluster only in its jurisdiction, and its marks too", async () => {
+    const old = { CLUSTER: "old", GROUPS: "1", isNew: true };
+    const purge = (vars: object) =>
+      send(local, vars, "POST /v1/cluster/purge?timeout_ms=60000", { name: "old" });
+    expect(await send(local, old, "GET /v1/logs")).toBe("200");
+    expect(await purge({ ...anywhere, isNew: true })).toContain(reason);
+    expect(await purge(eu)).toBe("200");
+    expect(await send(local, { ...old, ...anywhere }, "GET /v1/cluster")).toContain("not bootstrapped");
+  });
 });
 
 describe("a Worker without a jurisdiction", () => {

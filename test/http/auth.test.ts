@@ -28,6 +28,7 @@ const bearer = async (more?: Record<string, unknown>) => as(await sign(claims(mo
 describe("without a secret", () => {
   const routes: readonly [string, string][] = [
     ["GET", "/v1/cluster"],
+    ["POST", "/v1/cluster/purge"],
     ["POST", "/v1/cluster/members"],
     ["DELETE", "/v1/cluster/members/1"],
     ["POST", "/v1/cluster/groups/0/splits"],
@@ -158,6 +159,7 @@ describe("a signed token", () => {
     expect(await status("GET", "/v1/logs?prefix=&prefix=a%2F")).toBe(400);
     expect(await status("GET", "/v1/cluster")).toBe(403);
     expect(await status("DELETE", "/v1/cluster/members/1")).toBe(403);
+    expect(await status("POST", "/v1/cluster/purge")).toBe(403);
   });
 
   test("and is told what it may do instead", async () => {

@@ -49,6 +49,16 @@ describe("a tail outlives the memory of its object", () => {
     expect([await sockets(cluster, leader), await sockets(cluster, follower)]).toEqual([1, 1]);
   });
 
+  it("but not a change of CLUSTER: its client must not write where nobody reads", async () => {
+    const { cluster, follower } = await started();
+    const client = await Client.open(cluster, follower, { cluster: "earlier" });
+    await client.until("welcome");
+    await evictDurableObject(cluster.stub(follower));
+    client.say({ kind: "append", id: 1, log: "a", producer: producer(0), records: [{ data: "lost" }] });
+    await vi.waitFor(() => expect(client.closed).toMatchObject({ code: 1012 }), 30_000);
+    expect((await cluster.read(follower, "a")).tail).toBe(0);
+  });
+
   it("with the credit that it had", async () => {
     const { cluster, follower } = await started();
     const client = await Client.follow(cluster, follower, await beginning(cluster, follower, 1));

@@ -148,3 +148,15 @@ it("an object with nothing to do has no alarm, and requests set none", async () 
   await send("POST", "first", { n: 1 });
   expect(await insideOf(({ storage }) => storage.getAlarm())).toBeNull();
 });
+
+it("the deliverer of an earlier cluster does no work, and sets no alarm", async () => {
+  const earlier = env.DELIVERERS.getByName("earlier");
+  expect((await earlier.fetch("https://deliverer/news", { method: "POST", body: "null" })).status).toBe(503);
+  await runInDurableObject(earlier, (_, { storage }) => storage.setAlarm(Date.now() + 60_000));
+  expect(await runDurableObjectAlarm(earlier)).toBe(true);
+  const left = await runInDurableObject(earlier, async (_, { storage }) => [
+    await storage.getAlarm(),
+    (await storage.list()).size,
+  ]);
+  expect(left).toEqual([null, 0]);
+});

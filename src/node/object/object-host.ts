@@ -4,7 +4,14 @@ import type { RaftTrace } from "../../raft/trace.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";
 import type { Ballast } from "../../storage/database.ts";
-import { askNode, askWitness, linkTo, type NodeLink, sendMessages } from "../../transport/calls.ts";
+import {
+  archivePrefix,
+  askNode,
+  askWitness,
+  linkTo,
+  type NodeLink,
+  sendMessages,
+} from "../../transport/calls.ts";
 import { NewsLink } from "../../transport/deliverer.ts";
 import type { Answer, NodeAddress, Request } from "../../transport/protocol.ts";
 import type { NodeCall } from "../../transport/request-codec.ts";
@@ -39,15 +46,6 @@ export interface ObjectParts {
 
 /** How long the timer of the deadlines may keep an object without work in memory, ms. */
 const lingerMs = 100;
-
-/**
- * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments can share a bucket
- * even if their clusters have the same name. All groups of a cluster have the same prefix, so that a split moves no object.
- */
-export function archivePrefix(nodes: DurableObjectNamespace, group: string): string {
-  const cluster = clusterNameOf(group);
-  return `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
-}
 
 /** The world around a node in a Durable Object, whose output gate holds back what must not leave too early. */
 export class ObjectHost implements Host {

@@ -76,6 +76,14 @@ describe("the variable CLUSTER", () => {
     expect((await api.send("GET", "/v1/logs")).json.logs).toHaveLength(names.length);
   });
 
+  test("names the cluster that no purge erases, and neither one of its groups", async () => {
+    const purge = (name: string) => api.sendJson("POST", "/v1/cluster/purge", { name });
+    expect(await purge("main")).toMatchObject(problem(409, "cluster-in-use"));
+    expect(await purge("main~8")).toMatchObject(problem(400, "invalid-body"));
+    expect(await purge("old")).toMatchObject(problem(503, "cluster-incomplete"));
+    expect(api.nodes.touched.size).toBe(0);
+  });
+
   test.each(["main~8", "main/1", "_one", "One", "-one", "x".repeat(64)])("can't be %s", async (CLUSTER) => {
     expect(await api.deployed({ CLUSTER }).send("GET", "/v1/logs")).toMatchObject(
       problem(500, "misconfigured"),

@@ -100,3 +100,13 @@ test("the status and the metrics say why an overloaded group does not split", as
     'timberline_group_overloaded{cluster="main",group="c",mark="load",reason="uneven"} 1\n',
   );
 });
+
+test("a split that the leader refuses says why", async () => {
+  const api = await afterSplits();
+  const answer = { kind: "split-refused", reason: "too-many-groups" } as const;
+  vi.spyOn(api.nodes, "ask").mockResolvedValue({ answer, members: null });
+  const detail = expect.stringContaining("at most 16");
+  expect(await api.send("POST", `${cluster}/groups/0/splits`)).toMatchObject(
+    problem(409, "split-refused", { detail }),
+  );
+});

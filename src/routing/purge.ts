@@ -1,0 +1,132 @@
+import { firstSlotOf, groupIdAt, groupNameAt, groupsMax, SLOTS } from "../log/slot.ts";
+import { archivePrefix, eraseNode } from "../transport/calls.ts";
+import { eraseDeliverer } from "../transport/deliverer.ts";
+import type { NodeAddress } from "../transport/protocol.ts";
+import { TransportError } from "../transport/transport-error.ts";
+import { type Cluster, clusterOf, NODES_MAX, witnessOf } from "./cluster.ts";
+import { deliverersOf, eraseMarks, nodesOf } from "./jurisdiction.ts";
+import type { Call } from "./world.ts";
+
+/** What one purge has erased. */
+export interface Purged {
+  /** The ids of the groups that had nodes, in the order of their slots. */
+  readonly groups: readonly string[];
+  readonly nodes: number;
+  readonly volumes: number;
+}
+
+/**
+ * Erases the objects and the archive of a cluster that no Worker serves any more. It needs no leader, and stores no state of its
+ * own. An object that names others is erased after them, so a call that has failed can be repeated. Throws `TransportError`, and
+ * the problem `misconfigured` if the cluster is in another jurisdiction.
+ */
+export async function purgeCluster(call: Call, cluster: Cluster): Promise<Purged> {
+  const { env } = call;
+  // The deliverer refuses until the new name has reached it. Before that, it would bootstrap the erased cluster again.
+  await eraseDeliverer(deliverersOf(env), cluster);
+  const erased = await new Eraser(call, cluster).eraseAll();
+  // Only now no leader writes volumes any more.
+  const volumes = env.ARCHIVE ? await empty(env.ARCHIVE, archivePrefix(nodesOf(env), cluster.name)) : 0;
+  await eraseMarks(env, cluster.name);
+  return { ...erased, volumes };
+}
+
+/** Erases the nodes and witnesses of all groups. The nodes may still be at work: a leader can add a member or split meanwhile. */
+class Eraser {
+  readonly #call: Call;
+  readonly #cluster: Cluster;
+  /**
+   * The highest known node number of each group, by its first slot. It begins with the slots at which groups usually begin, because
+   * the nodes that knew of a split may be lost.
+   */
+  readonly #lastIds = new Map(Array.from({ length: groupsMax }, (_, at) => [(at * SLOTS) / groupsMax, 0]));
+  /** The groups that the present round has begun to erase, by their first slots. */
+  readonly #begun = new Map<number, Promise<void>>();
+  readonly #erased: NodeAddress[] = [];
+
+  constructor(call: Call, cluster: Cluster) {
+    this.#call = call;
+    this.#cluster = cluster;
+  }
+
+  /** Goes on until a whole round finds no node. Only a node sets up others, so none comes after that. */
+  async eraseAll(): Promise<Omit<Purged, "volumes">> {
+    for (let before = -1; before < this.#erased.length; ) {
+      before = this.#erased.length;
+      this.#begun.clear();
+      await Promise.all([...this.#lastIds.keys()].map((slot) => this.#once(slot)));
+    }
+    const slots = new Set(this.#erased.map(({ cluster }) => firstSlotOf(cluster)));
+    const nodes = new Set(this.#erased.map(({ cluster, id }) => `${cluster}/${id}`)).size;
+    return { groups: [...slots].sort((a, b) => a - b).map(groupIdAt), nodes };
+  }
+
+  #once(slot: number): Promise<void> {
+    const erasing = this.#begun.get(slot) ?? this.#eraseGroup(slot);
+    this.#begun.set(slot, erasing);
+    return erasing;
+  }
+
+  /** Erases the groups that have split off from a group, then its nodes, then its witness. */
+  async #eraseGroup(slot: number): Promise<void> {
+    const { env, nodes } = this.#call;
+    const group = clusterOf(groupNameAt(this.#cluster.name, slot), this.#cluster.regions);
+    const witness = witnessOf(group);
+    const erase = (addresses: readonly NodeAddress[]) =>
+      Promise.all(addresses.map((address) => eraseNode(nodesOf(env), address)));
+    const witnessed = await nodes.witness(witness, null);
+    for (;;) {
+      const { found, lastId, plannedSlots } = await this.#find(group, witnessed?.lastId ?? 0);
+      if (lastId === 0) return;
+      // A later purge must look this far too, although the nodes that lead there may be gone by then.
+      if (lastId > NODES_MAX) await nodes.witness(witness, { groups: 1, lastId });
+      await Promise.all(plannedSlots.filter((at) => at > slot).map((at) => this.#once(at)));
+      // A node whose identity is damaged looks empty, so no number is left out.
+      await erase(addressesIn(group, 0, lastId));
+      this.#erased.push(...found);
+      if (found.length === 0) break;
+    }
+    await erase([witness]);
+  }
+
+  /** The nodes that a group has now. It looks beyond the highest known number, because a node is set up before it is named. */
+  async #find(group: Cluster, witnessedId: number) {
+    const slot = firstSlotOf(group.name);
+    const found: NodeAddress[] = [];
+    const plannedSlots: number[] = [];
+    let lastId = Math.max(witnessedId, this.#lastIds.get(slot) ?? 0);
+    const ask = async (address: NodeAddress): Promise<void> => {
+      const status = await this.#call.nodes.status(address);
+      if (status === null) return;
+      found.push(address);
+      plannedSlots.push(...(status.plannedSlots ?? []));
+      lastId = Math.max(
+        lastId,
+        address.id,
+        status.damage === undefined ? status.configuration.nextId - 1 : 0,
+      );
+    };
+    for (let asked = 0; asked < lastId + NODES_MAX; asked += NODES_MAX)
+      await Promise.all(addressesIn(group, asked, NODES_MAX).map(ask));
+    this.#lastIds.set(slot, lastId);
+    return { found, lastId, plannedSlots };
+  }
+}
+
+/** The next `length` nodes after a number. A call may be the first to reach an object, and place it, so the first ones have regions. */
+const addressesIn = ({ name, members }: Cluster, after: number, length: number): readonly NodeAddress[] =>
+  Array.from({ length }, (_, at) => members[after + at] ?? { cluster: name, id: after + at + 1, region: "" });
+
+/** Deletes all objects with a prefix, and returns their number. Throws `TransportError`. */
+async function empty(bucket: R2Bucket, prefix: string): Promise<number> {
+  try {
+    for (let deleted = 0; ; ) {
+      const { objects, truncated } = await bucket.list({ prefix });
+      if (objects.length === 0 && !truncated) return deleted;
+      if (objects.length > 0) await bucket.delete(objects.map(({ key }) => key));
+      deleted += objects.length;
+    }
+  } catch (cause) {
+    throw new TransportError("the archive can't be emptied now", { cause });
+  }
+}

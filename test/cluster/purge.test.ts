@@ -1,0 +1,64 @@
+import { globSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { expect, test } from "vitest";
+import { Timberline } from "../../src/client/index.ts";
+import { Program } from "../cli/program.ts";
+import { useCluster } from "./local-cluster.ts";
+import { appendText, createLog, send } from "./requests.ts";
+
+/** A restart with another `CLUSTER` is a deployment. */
+const vars = { CLUSTER: "main", GROUPS: "2", ARCHIVE_AFTER_BYTES: "1000", ARCHIVE_VOLUME_BYTES: "2000" };
+const cluster = useCluster({ vars });
+
+const volumes = (): readonly string[] => readdirSync(join(cluster.directory, "data/r2/ARCHIVE/blobs"));
+const textOf = (seq: number): string => `${seq}`.padEnd(1_000, ".");
+
+/** Writes a log, and waits until some of it is in the archive. */
+async function fill(): Promise<void> {
+  await createLog(cluster.url, "a");
+  for (let seq = 0; seq < 10; seq += 1) await appendText(cluster.url, "a", textOf(seq), { id: "p", seq });
+  const log = new Timberline({ url: cluster.url }).log("a");
+  await expect.poll(async () => (await log.describe()).archived).toBeGreaterThan(0);
+}
+
+/** How many objects of a class hold anything. */
+function holding(className: string): number {
+  const files = globSync(join(cluster.directory, `data/do/timberline-${className}/*.sqlite`));
+  return files.filter((file) => {
+    using database = new DatabaseSync(file, { readOnly: true });
+    const tables = database.prepare("SELECT name FROM sqlite_master WHERE name IN ('node', '_cf_KV')").all();
+    return tables.some(({ name }) => database.prepare(`SELECT 1 FROM ${name}`).get() !== undefined);
+  }).length;
+}
+
+test("`purge` erases an old cluster with a lost majority and its archive, and nothing of the new one", async () => {
+  const { url } = cluster;
+  await fill();
+  const old = volumes();
+  for (const id of [2, 3])
+    await fetch(`${url}/v1/local/nodes/${id}/abort?erase=true&group=8`, { method: "POST" });
+  await cluster.stop();
+  vars.CLUSTER = "main2";
+  await cluster.start();
+  expect(await send(url, "GET", "/v1/logs/a")).toMatchObject({ status: 404 });
+  await fill();
+
+  const program = new Program(cluster.directory, { TIMBERLINE_URL: url });
+  expect(await program.run("purge", "main")).toMatchObject({ code: 2 });
+  expect((await program.run("purge", "main2", "--confirm", "main2")).stderr).toContain("this Worker serves");
+  expect(await program.run("purge", "main", "--confirm", "main")).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/^Erased main: \d nodes in 2 groups, and [1-9]\d* volumes? of the archive/),
+  });
+  expect((await program.run("purge", "main", "--confirm", "main")).stdout).toContain("Nothing is left");
+
+  // The local bucket removes its files after it has answered.
+  await expect.poll(() => volumes().filter((file) => old.includes(file))).toEqual([]);
+  const texts: (string | undefined)[] = [];
+  for await (const { data } of new Timberline({ url }).log("a").read()) texts.push(data);
+  expect(texts).toEqual(Array.from({ length: 10 }, (_, seq) => textOf(seq)));
+  await cluster.stop();
+  // Each group of the new cluster has three nodes and a witness.
+  expect(holding("TimberlineNode")).toBe(8);
+});

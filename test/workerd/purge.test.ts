@@ -1,0 +1,120 @@
+import { runInDurableObject } from "cloudflare:test";
+import { env } from "cloudflare:workers";
+import { expect, it, vi } from "vitest";
+import type { Env } from "../../src/http/env.ts";
+import { bootstrapIdentity } from "../../src/raft/configuration.ts";
+import { abortNode, askWitness, nodeStatus, paths, prepareNode } from "../../src/transport/calls.ts";
+import worker from "../../src/worker.ts";
+import { TestCluster } from "./cluster.ts";
+
+const send = (path: string, body: object, vars: Partial<Env> = {}) =>
+  worker.fetch(
+    new Request(`http://timberline.localhost/v1/cluster/${path}?timeout_ms=60000`, {
+      ...{ method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) },
+    }),
+    { ...env, ...vars },
+  );
+
+const purge = async (name: string, vars: Partial<Env> = {}): Promise<unknown> =>
+  (await send("purge", { name }, vars)).json();
+
+const address = (cluster: string, id: number) => ({ cluster, id, region: "" });
+
+/** A node that was set up, and that no other node names. */
+const setUp = (group: string, id: number) =>
+  prepareNode(env.NODES, address(group, id), bootstrapIdentity(group, id, ["weur"]));
+
+/** The nodes, with `before` ahead of each erasure. If that throws, the call is lost. */
+const hooked = (before: (name: string) => unknown) =>
+  ({
+    idFromName: (name: string) => env.NODES.idFromName(name),
+    get: (id: DurableObjectId) => ({
+      async fetch(url: string, init: RequestInit) {
+        if (url.endsWith(paths.erase)) await before(id.name ?? "");
+        return env.NODES.get(id).fetch(url, init);
+      },
+    }),
+  }) as unknown as DurableObjectNamespace;
+
+const losing = (lost: string) =>
+  hooked((name) => {
+    if (name === lost) throw new Error("out of reach");
+  });
+
+const incomplete = { type: "/problems/cluster-incomplete" };
+
+it("erases a cluster that is at work, with the group that it splits off, its alarms and its deliverer", async () => {
+  const cluster = await new TestCluster(3).bootstrap();
+  const { name } = cluster;
+  await cluster.append("a", "x", { id: "p", epoch: 0, seq: 0 });
+  const deliverer = env.DELIVERERS.getByName(name);
+  await runInDurableObject(deliverer, (_, { storage }) => storage.kv.put("keys", "secret"));
+  await cluster.ask(await cluster.leader(), { kind: "split" });
+  await vi.waitFor(
+    async () => expect(await nodeStatus(env.NODES, address(`${name}~8`, 1))).not.toBeNull(),
+    30_000,
+  );
+
+  expect(await purge(name)).toMatchObject({ groups: ["0", "8"] });
+  const objects = [name, `${name}~8`].flatMap((group) => [0, 1, 2, 3].map((id) => `${group}/${id}`));
+  for (const stub of [deliverer, ...objects.map((one) => env.NODES.getByName(one))]) {
+    const left = await runInDurableObject(stub, async (_, { storage }) => ({
+      alarm: await storage.getAlarm(),
+      keys: (await storage.list()).size,
+      tables: storage.sql.exec("SELECT name FROM sqlite_master WHERE name NOT GLOB '_*'").toArray(),
+    }));
+    expect(left).toEqual({ alarm: null, keys: 0, tables: [] });
+  }
+});
+
+it("goes on after a failure, with nodes that only erased ones have led to", async () => {
+  for (const id of [7, 14, 21]) await setUp("far", id);
+  expect(await purge("far", { NODES: losing("far/21") })).toMatchObject(incomplete);
+  expect(await purge("far")).toMatchObject({ groups: ["0"] });
+  expect(await nodeStatus(env.NODES, address("far", 21))).toBeNull();
+  expect(await askWitness(env.NODES, address("far", 0), null)).toBeNull();
+});
+
+it("keeps the nodes that name a group with an unusual name until that group is erased", async () => {
+  const cluster = await new TestCluster(1).bootstrap();
+  const { name } = cluster;
+  await cluster.create("a");
+  // This node has another identity, so the first split makes no progress. The next one gets the next slot.
+  await setUp(`${name}~8`, 1);
+  await cluster.ask(1, { kind: "split" });
+  await cluster.ask(1, { kind: "split", cancel: 0x8000 });
+  await vi.waitFor(async () => {
+    await cluster.ask(1, { kind: "split" });
+    expect(await nodeStatus(env.NODES, address(`${name}~8001`, 1))).not.toBeNull();
+  }, 30_000);
+  expect(await purge(name, { NODES: losing(`${name}~8001/1`) })).toMatchObject(incomplete);
+  expect(await purge(name)).toMatchObject({ groups: expect.arrayContaining(["0", "8001"]) });
+});
+
+it("erases a node whose identity is unreadable", async () => {
+  for (const id of [1, 2]) await setUp("damaged", id);
+  const inside = <T>(body: (sql: SqlStorage) => T) =>
+    runInDurableObject(env.NODES.getByName("damaged/1"), (_, { storage }) => body(storage.sql));
+  await inside((sql) => void sql.exec("UPDATE node SET identity = '{'"));
+  await abortNode(env.NODES, address("damaged", 1));
+  expect(await purge("damaged")).toMatchObject({ groups: ["0"] });
+  expect(
+    await inside((sql) => sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'node'").toArray()),
+  ).toEqual([]);
+});
+
+it("erases the nodes that a leader sets up meanwhile", async () => {
+  await setUp("busy", 1);
+  let isLate = true;
+  const NODES = hooked(async () => {
+    if (isLate) await Promise.all([setUp("busy", 4), setUp("busy~c", 1)]);
+    isLate = false;
+  });
+  expect(await purge("busy", { NODES })).toEqual({ groups: ["0", "c"], nodes: 3, volumes: 0 });
+});
+
+it("erases nothing while the deliverer still has the old name", async () => {
+  await setUp("main", 1);
+  expect(await purge("main", { CLUSTER: "main2" })).toMatchObject(incomplete);
+  expect(await nodeStatus(env.NODES, address("main", 1))).not.toBeNull();
+});
