@@ -19,7 +19,7 @@ import { PartCache } from "./archive/part-cache.ts";
 import { Reclaimer } from "./archive/reclaimer.ts";
 import { BriefWake } from "./brief-wake.ts";
 import { Compaction } from "./chores/compaction.ts";
-import { type Notes, parseNotes } from "./chores/notes.ts";
+import type { Notes } from "./chores/notes.ts";
 import { Notifier } from "./chores/notifier.ts";
 import { Placement, rankIn } from "./chores/placement.ts";
 import { Replacer } from "./chores/replacer.ts";
@@ -130,7 +130,7 @@ export class Member {
     this.#replacer = new Replacer({ ...node, identity: boot.identity, write });
     const pace = this.#openPace(options);
     this.replica = new Replica(node, new PartCache(host.archive, pace), pace);
-    const notes = parseNotes(boot.notes);
+    const notes: Notes = JSON.parse(boot.notes ?? "{}");
     this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, notes);
     this.#compaction = new Compaction(node, options);
     const propose = (entry: LogEntry): boolean => this.#proposeStep(entry);

@@ -155,7 +155,8 @@ export class Groups {
       if (known === this.#roster.groups(cluster))
         return asked.name === this.#groupAt(cluster, slot).name ? outcome : refused("name-taken");
       known = this.#roster.groups(cluster);
-      const request = requestOf({ kind: "describe", name: source }, "linearizable");
+      const query = { kind: "describe", name: source } as const;
+      const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
       const { result } = await this.query(call, cluster, source, () => request);
       if (result.kind !== "description")
         return refused(result.kind === "log-gone" ? "source-gone" : "source-not-found");
@@ -190,13 +191,6 @@ export class Groups {
 }
 
 const keyOf = (cluster: Cluster, name: string): string => `${clusterNameOf(cluster.name)} ${name}`;
-
-const requestOf = <Q extends Query>(query: Q, consistency: QueryRequest["consistency"]): QueryRequest<Q> => ({
-  kind: "query",
-  query,
-  consistency,
-  minIndex: toIndex(0),
-});
 
 const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Refused => ({
   kind: "refused",

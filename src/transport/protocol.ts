@@ -451,8 +451,6 @@ export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly leader: NodeId | null;
   /** The split is cancelled or released. Or the node begins too late to be born. */
   readonly isOver: boolean;
-  /** See `pageChecksum` in `node/groups/splits.ts`. It is 0 if the page brings the node no further. */
-  readonly checksum: number;
 }
 
 /** Archived batches, except those that no reader can ask for any more. */

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toIndex } from "../../src/raft/types.ts";
-import type { Pulled, Request } from "../../src/transport/protocol.ts";
+import type { Request } from "../../src/transport/protocol.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
@@ -140,17 +140,15 @@ describe("if a member is replaced during the copy", () => {
   });
 });
 
-test.each<[string, (page: Pulled) => Partial<Pulled>]>([
-  ["a wrong end", ({ upTo }) => ({ upTo: toIndex(upTo + 64) })],
-  ["no rows", () => ({ entries: [] })],
-])("a new node drops a pulled page that arrives with %s", (_, change) => {
+test("a new node drops a pulled page with a row whose checksum is wrong", () => {
   const fleet = filled();
   const host = fleet.host("main~8/1");
   const ask = host.ask.bind(host);
   vi.spyOn(host, "ask").mockImplementationOnce((to, request, ms, done) =>
     ask(to, request, ms, (answer) => {
       if (answer?.kind !== "result" || answer.result.kind !== "pulled") throw new Error("no page");
-      done({ ...answer, result: { ...answer.result, ...change(answer.result) } });
+      const entries = answer.result.entries.map((entry) => ({ ...entry, checksum: entry.checksum + 1 }));
+      done({ ...answer, result: { ...answer.result, entries } });
     }),
   );
   split(fleet);

@@ -163,7 +163,7 @@ async function open(
   protocol: string | null,
 ): Promise<Response> {
   // The socket may only read this log.
-  const grant = { actions: [], prefix: log, cluster: at.cluster.name, expiresAt };
+  const grant = { actions: [], prefix: log, expiresAt };
   const position = positionAt(log, first, TAIL_CREDIT);
   // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
   const call = at.call.place === null ? at.call : reader.atSameNode(at.call);

@@ -35,15 +35,6 @@ export interface Notes {
   readonly isHeard?: boolean;
 }
 
-/** Parses stored notes. Damaged notes count as none. */
-export function parseNotes(text = "{}"): Notes {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return {};
-  }
-}
-
 /** How many logs are checked in turn in one look. */
 const turnsMax = 100;
 /** How many logs are checked in turn in the first look after a sleep. */

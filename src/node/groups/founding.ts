@@ -7,7 +7,6 @@ import type { Answer, FoundAnswer, FoundRequest, Pulled, Request } from "../../t
 import type { Host } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
 import { Load } from "../requests/load.ts";
-import { pageChecksum } from "./splits.ts";
 
 /** A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is cancelled. */
 const lookEveryTimeouts = 10;
@@ -151,7 +150,7 @@ export class Founding {
       this.#giveUp();
       return false;
     }
-    if (page === null || page.upTo <= this.upTo || !isUndamaged(this.upTo, page)) {
+    if (page === null || page.upTo <= this.upTo || !page.entries.every(isIntact)) {
       this.#misses += 1;
       return false;
     }
@@ -207,10 +206,6 @@ export class Founding {
     for (const { index, end } of [...this.#waits]) if (this.state !== "pulling" || index <= this.upTo) end();
   }
 }
-
-/** Whether a page is as its source has sent it, in answer to a pull after this index. */
-const isUndamaged = (after: Index, page: Pulled): boolean =>
-  page.entries.every(isIntact) && page.checksum === pageChecksum(after, page);
 
 /** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the birth. */
 function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {

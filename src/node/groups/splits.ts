@@ -3,7 +3,6 @@ import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "
 import { type Cut, isStep, NEVER, type Split, splitsIn } from "../../log/splits.ts";
 import type { LogId } from "../../log/types.ts";
 import type { Identity } from "../../raft/configuration.ts";
-import { crc32c } from "../../raft/crc32c.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Persist } from "../../raft/ready.ts";
 import { type Entry, type Index, toIndex } from "../../raft/types.ts";
@@ -89,12 +88,6 @@ export class Splits {
     return this.all.find(isDue) ?? null;
   }
 
-  /** The entry with which this group began, if it was split off; else 0. */
-  get bornAt(): Index {
-    const own = this.all.find(({ at }) => at === this.#first.from);
-    return toIndex(own === undefined ? 0 : own.steps.split + 1);
-  }
-
   /** Whether a request names a slot that the group does not have as of `index`. */
   hasMoved(request: Request, index: Index): boolean {
     const slots = this.slotsAt(index);
@@ -104,7 +97,7 @@ export class Splits {
   /** The next committed rows for a node of a new group, up to the step `split` at most. */
   pulled({ at, after, bytesMax, isSpare }: PullQuery, upTo: Index): Pulled {
     const split = this.openAt(upTo);
-    const nothing = { kind: "pulled", entries: [], upTo: after, leader: null, checksum: 0 } as const;
+    const nothing = { kind: "pulled", entries: [], upTo: after, leader: null } as const;
     // A node that lacks the plan proves no end.
     if (split?.at !== at) return { ...nothing, isOver: this.all.some((one) => one.at === at) };
     // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
@@ -119,8 +112,7 @@ export class Splits {
     const moving = { from: at, until: this.slotsAt(split.steps.planned).until };
     const entries = rows.filter(this.#isNeededIn(moving, upTo));
     const leader = reached === split.steps.split ? split.leader : null;
-    const page = { entries, upTo: reached, leader };
-    return { ...nothing, ...page, checksum: pageChecksum(after, page), isOver: false };
+    return { kind: "pulled", entries, upTo: reached, leader, isOver: false };
   }
 
   /**
@@ -146,12 +138,6 @@ export class Splits {
       return isNeeded;
     };
   }
-}
-
-/** CRC-32C over the bounds of a pulled page, and over which rows it has. A page leaves rows out, so a wrong end would skip some unnoticed. */
-export function pageChecksum(after: Index, page: Pick<Pulled, "entries" | "upTo" | "leader">): number {
-  const words = [after, page.upTo, page.leader ?? 0, ...page.entries.map(({ index }) => index)];
-  return crc32c(new Uint8Array(new Float64Array(words).buffer));
 }
 
 /** Whether a request names a slot outside of `slots`. */
