@@ -54,22 +54,18 @@ export function queryOf(c: Context): Readonly<Record<string, string | undefined>
   return c.req.query();
 }
 
-/** The problem for a part of a request that its schema refuses. */
-export function invalidRequest(part: Part, issues: readonly Issue[]): Problem {
-  return invalid(part, issues);
-}
-
 /** The problem for one parameter of the query, or one header. */
 export function invalidParameter(part: Part, name: string, message: string): Problem {
-  return invalid(part, [{ path: [name], message }]);
+  return invalidRequest(part, [{ path: [name], message }]);
 }
 
 /** The problem for a body that its schema refuses. `record` is the position of the faulty record, if there is one. */
 export function invalidBody(issues: readonly Issue[], record?: number): Problem {
-  return invalid("body", issues, record === undefined ? {} : { record });
+  return invalidRequest("body", issues, record === undefined ? {} : { record });
 }
 
-function invalid(part: Part | "body", issues: readonly Issue[], members = {}): Problem {
+/** The problem for a part of a request that its schema refuses. */
+export function invalidRequest(part: Part | "body", issues: readonly Issue[], members = {}): Problem {
   const kind = part === "body" ? "invalid-body" : "invalid-request";
   const shown = issues.slice(0, issuesMax);
   const errors = shown.map(({ path, message }) => ({

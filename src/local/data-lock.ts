@@ -6,8 +6,8 @@ import type { DatabaseSync } from "node:sqlite";
 interface Manifest {
   /** The number of nodes; null if no cluster was created yet. */
   readonly nodes: number | null;
-  /** The number of groups at the bootstrap, if there were several. Splits don't change it. */
-  readonly groups?: number;
+  /** The number of groups at the bootstrap. Splits don't change it. */
+  readonly groups: number;
   /** The process that uses the directory, or used it last. */
   readonly pid: number;
   /** Where that process serves the cluster; null: it does not serve now. */
@@ -50,15 +50,10 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
         `start it with --nodes ${nodesBefore}, or use another --data directory`,
     );
   }
-  const groups = nodesBefore === null ? wantedGroups : (manifest?.groups ?? 1);
+  const groups = manifest === null || nodesBefore === null ? wantedGroups : manifest.groups;
   let kept = nodesBefore;
   const note = (url: string | null): void =>
-    replaceJson(file, {
-      nodes: kept,
-      ...(groups > 1 && { groups }),
-      pid: process.pid,
-      url,
-    } satisfies Manifest);
+    replaceJson(file, { nodes: kept, groups, pid: process.pid, url } satisfies Manifest);
   note(null);
   return {
     path: directory,

@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import { credentialOfFollower } from "../http/auth/credential.ts";
 import { authorizeReader } from "../http/auth/strangers.ts";
 import type { AppEnv } from "../http/env.ts";
-import { accessTokenQuery, naturalParameter, parsedText } from "../http/parameters.ts";
+import { accessTokenQuery, naturalParameter, parsedText, TIMEOUT_MS } from "../http/parameters.ts";
 import { paidBody } from "../http/payer.ts";
 import { header } from "../http/records-out/page-header-docs.ts";
 import { readHeaders } from "../http/records-out/read-parameters.ts";
@@ -22,7 +22,7 @@ import { CURSOR_MAX, LONG_POLL_MS, longPoll, nextCursor, serverSentEvents } from
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
 import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start } from "./reader.ts";
-import { REQUEST_TIMEOUT_MS, streamParams } from "./request.ts";
+import { streamParams } from "./request.ts";
 import { controlOutput } from "./sse-events.ts";
 
 const beginning: Start = { from: { at: "earliest" }, byte: 0 };
@@ -51,7 +51,7 @@ const readQuery = z.object({
 const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
 
 /** A read sees every acknowledged write. A page has at most these records and encoded bytes, in whole batches. */
-const pages = { ...newest, timeout_ms: REQUEST_TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
+const pages = { ...newest, timeout_ms: TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
 
 /** `GET`: reads current or new messages (§5.6 to §5.8). */
 export const readStream = route({

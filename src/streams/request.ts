@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { tryDecodeURIComponent } from "hono/utils/url";
 import { type AppEnv, prefixOf } from "../http/env.ts";
-import { logName, TIMEOUT_MS } from "../http/parameters.ts";
+import { logName } from "../http/parameters.ts";
 import { Problem } from "../http/problem.ts";
 import { describe } from "../http/route.ts";
 import { invalidParameter } from "../http/validation.ts";
@@ -9,17 +9,8 @@ import * as z from "../http/zod.ts";
 import type { Refusal } from "../log/outcome.ts";
 import type { Route } from "../routing/api-route.ts";
 import { refusalProblem } from "../routing/refusal.ts";
-import { type Api, type Visit, visit } from "../routing/visit.ts";
 import { preflightHeaderDocs } from "./header-docs.ts";
 import { endHeaders } from "./headers.ts";
-
-/** How long a request may take, ms, without its wait. */
-export const REQUEST_TIMEOUT_MS = TIMEOUT_MS;
-
-/** Begins a visit. Throws the problem `misconfigured`. */
-export function visitStreams(c: Context<AppEnv>, api: Api): Promise<Visit> {
-  return visit(c, api, REQUEST_TIMEOUT_MS);
-}
 
 /** The path parameters of a route for one stream. */
 export const streamParams = z.object({

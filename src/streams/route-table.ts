@@ -10,6 +10,7 @@ import { headerDocs } from "./header-docs.ts";
 import { problemCode } from "./subscriptions/refusal.ts";
 
 const stream = "/v1/stream/{path}";
+const keys = "/v1/stream/__ds/jwks.json";
 const subscriptions = "/v1/stream/__ds/subscriptions";
 const subscription = `${subscriptions}/{id}`;
 
@@ -25,20 +26,20 @@ const modules = [
   routesIn(() => import("./request.ts"), "streams", { preflightStream: `options ${stream}` }),
 ];
 
-const servedOfSubscriptions = [
-  "get /v1/stream/__ds/jwks.json",
-  "delete /v1/stream/__ds/jwks.json",
-  `put ${subscription}`,
-  `get ${subscriptions}`,
-  `get ${subscription}`,
-  `delete ${subscription}`,
-  `post ${subscription}/streams`,
-  `delete ${subscription}/streams/{path}`,
-  `post ${subscription}/claim`,
-  `post ${subscription}/callback`,
-  `post ${subscription}/ack`,
-  `post ${subscription}/release`,
-];
+const controlRoutes = routesIn(() => import("./subscriptions/subscription-routes.ts"), "subscriptions", {
+  listWebhookKeys: `get ${keys}`,
+  revokeWebhookKeys: `delete ${keys}`,
+  putSubscription: `put ${subscription}`,
+  listSubscriptions: `get ${subscriptions}`,
+  getSubscription: `get ${subscription}`,
+  deleteSubscription: `delete ${subscription}`,
+  linkStreams: `post ${subscription}/streams`,
+  unlinkStream: `delete ${subscription}/streams/{path}`,
+  claimWake: `post ${subscription}/claim`,
+  answerWake: `post ${subscription}/callback`,
+  acknowledgeWake: `post ${subscription}/ack`,
+  releaseWake: `post ${subscription}/release`,
+});
 
 /** Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run as this origin. */
 const secure: MiddlewareHandler = async (c, next) => {
@@ -57,9 +58,7 @@ export function streamRoutes(app: LazyApp, api: Api): void {
   app.use("/v1/stream/*", secure, shared);
   const reserved = "/v1/stream/__ds/*";
   app.on("ALL", reserved, protocolErrors);
-  app.load(servedOfSubscriptions, async (routes) =>
-    (await import("./subscriptions/subscription-routes.ts")).subscriptionRoutes(routes, api),
-  );
+  controlRoutes(app, api);
   // A slash in a path may also be written %2F.
   app.on("ALL", [reserved, "/v1/stream/:reserved{__ds%2[Ff].*}"], (c) => {
     throw new Problem("route-not-found", `There is no ${c.req.method} ${prefixOf(c.env)}${c.req.path}.`);

@@ -90,7 +90,7 @@ describe("npm start", () => {
   test("remembers how many nodes a cluster has", () => {
     const data = join(directory, "five");
     mkdirSync(data);
-    writeFileSync(join(data, "cluster.json"), JSON.stringify({ nodes: 5, pid: 1, url: null }));
+    writeFileSync(join(data, "cluster.json"), JSON.stringify({ nodes: 5, groups: 1, pid: 1, url: null }));
     const locked = lockDataDirectory(data, null);
     locked.unlock();
     expect(locked.nodes).toBe(5);

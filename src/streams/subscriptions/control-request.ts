@@ -9,16 +9,16 @@ import {
 import { credentialInHeader } from "../../http/auth/credential.ts";
 import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import type { AppEnv } from "../../http/env.ts";
+import { TIMEOUT_MS } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import { clusterNameFrom } from "../../http/scope.ts";
 import type * as z from "../../http/zod.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
 import { deliverersOf } from "../../routing/jurisdiction.ts";
-import type { Api } from "../../routing/visit.ts";
+import { type Api, visit } from "../../routing/visit.ts";
 import { callOf } from "../../routing/world.ts";
 import { askDeliverer, clockAheadMs, delivererPaths } from "../../transport/deliverer.ts";
 import { TransportError } from "../../transport/transport-error.ts";
-import { REQUEST_TIMEOUT_MS, visitStreams } from "../request.ts";
 import { targetsOf } from "./configuration.ts";
 import { subscriptionId } from "./input.ts";
 import type { CallerKeys } from "./keyring.ts";
@@ -50,7 +50,7 @@ export async function operate(
   operation: Operation,
   payer = c.get("tenant") ?? "",
 ): Promise<Response> {
-  const { call, cluster } = await visitStreams(c, api);
+  const { call, cluster } = await visit(c, api, TIMEOUT_MS);
   const deliverers = deliverersOf(c.env);
   const aheadMs = isChange(operation)
     ? await readFromDeliverer("clock", clockAheadMs(deliverers, cluster, api.world.now))
@@ -82,7 +82,7 @@ async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<
 
 /** The stored subscriptions. */
 export function storeOf(c: Context<AppEnv>, api: Api): Store {
-  return new Store(backingOf(api, () => callOf(c, api.world, REQUEST_TIMEOUT_MS)));
+  return new Store(backingOf(api, () => callOf(c, api.world, TIMEOUT_MS)));
 }
 
 /** A value of a request, checked by `schema`. Throws `INVALID_REQUEST`. */
@@ -198,9 +198,9 @@ export class KnownKeys {
   }
 
   async #ask(c: Context<AppEnv>, now: number): Promise<CallerKeys> {
-    const { cluster } = await visitStreams(c, this.#api);
+    const { cluster } = await visit(c, this.#api, TIMEOUT_MS);
     const deliverers = deliverersOf(c.env);
-    const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, REQUEST_TIMEOUT_MS);
+    const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, TIMEOUT_MS);
     if (!answer.ok) throw new TransportError(`the deliverer of ${cluster.name} gives no keys`);
     const keys = await answer.json<CallerKeys>();
     this.#known.set(cluster.name, { keys, at: now });

@@ -1,26 +1,26 @@
 import type { OpenAPIRegistry } from "@asteasolutions/zod-to-openapi";
-import type { Routes } from "../../http/lazy-app.ts";
+import type { Description, Routes } from "../../http/lazy-app.ts";
 import { describe, type Operation } from "../../http/route.ts";
 import * as z from "../../http/zod.ts";
+import { json } from "../../routing/api-route.ts";
 import { linkedPath, subscriptionId } from "./input.ts";
 import { notificationOutput, refusalOutput, wakeEventOutput } from "./output.ts";
 import { type RefusalCode, refusalStatus } from "./refusal.ts";
 
 /** A route of subscriptions, for the OpenAPI document. */
-export interface RouteDocs extends Operation {
+export interface RouteDocs
+  extends Pick<Operation, "summary" | "description" | "security" | "body" | "responses"> {
   /** Its refusals besides `INVALID_REQUEST`. Other refusals may have the same statuses. */
   readonly refusals?: readonly RefusalCode[];
-}
-
-const tags = ["subscriptions"];
-
-/** An answer with JSON. */
-export function json(schema: z.ZodType, description: string) {
-  return { description, content: { "application/json": { schema } } };
+  /** Adds what its description refers to. */
+  readonly describesMore?: Description;
 }
 
 /** Adds a route to the document, with the parameters in its path, and with its refusals by status. */
-export function describeControl(routes: Routes, { refusals = [], ...route }: RouteDocs): void {
+export function describeControl(
+  routes: Routes,
+  { refusals = [], describesMore, ...route }: RouteDocs & Operation,
+): void {
   const params = z.object({
     ...(route.path.includes("{id}") && { id: subscriptionId }),
     ...(route.path.includes("{path}") && { path: linkedPath }),
@@ -28,16 +28,17 @@ export function describeControl(routes: Routes, { refusals = [], ...route }: Rou
   const byStatus = Map.groupBy(["INVALID_REQUEST" as const, ...refusals], (code) => refusalStatus[code]);
   const refused = Array.from(byStatus, ([status, codes]) => [
     status,
-    json(refusalOutput, `${codes.map((code) => `\`${code}\``).join(", ")}, or the name of a problem.`),
+    json(`${codes.map((code) => `\`${code}\``).join(", ")}, or the name of a problem.`, refusalOutput),
   ]);
   const other =
     "Another refusal. Its code is the name of a problem (GET /problems) in capitals, like `NO_LEADER` for `no-leader`.";
   const responses = {
     ...route.responses,
     ...Object.fromEntries(refused),
-    default: json(refusalOutput, other),
+    default: json(other, refusalOutput),
   };
-  describe(routes, { ...route, tags, params, responses });
+  describe(routes, { ...route, params, responses });
+  if (describesMore) routes.descriptions.push(describesMore);
 }
 
 /** Documents what belongs to no route: the messages to webhooks and wake streams, and the tokens of wakes. */
@@ -49,7 +50,7 @@ export function describeWakes(registry: OpenAPIRegistry): void {
   });
   registry.register("WakeEvent", wakeEventOutput);
   registry.registerWebhook({
-    tags,
+    tags: ["subscriptions"],
     method: "post",
     path: "wake",
     operationId: "wake",

@@ -1,8 +1,8 @@
 import type { Context } from "hono";
 import { allows, assertConfigured } from "../../http/auth/auth.ts";
 import { type AppEnv, isLocal } from "../../http/env.ts";
-import type { Routes } from "../../http/lazy-app.ts";
 import * as z from "../../http/zod.ts";
+import { json, type Route } from "../../routing/api-route.ts";
 import type { Api } from "../../routing/visit.ts";
 import { subscriptionInput, targetsOf } from "./configuration.ts";
 import {
@@ -17,7 +17,7 @@ import {
   storeOf,
   targetsIn,
 } from "./control-request.ts";
-import { describeControl, describeWakes, json, type RouteDocs } from "./docs.ts";
+import { describeControl, describeWakes, type RouteDocs } from "./docs.ts";
 import { ackInput, claimInput, linkedPath, streamsInput, wakeInput } from "./input.ts";
 import { refusalReply, responseOf } from "./operation.ts";
 import {
@@ -31,32 +31,27 @@ import { notFound, Refusal } from "./refusal.ts";
 import { listedOf, subscriptionOf } from "./view.ts";
 import { webhookUrlFault } from "./webhook.ts";
 
-/** A route with its handler. The handler checks the request itself, because the protocol prescribes the answers. */
-interface Route extends RouteDocs {
+/** A reserved control route of Durable Streams (§6, §7), below `__ds`. */
+interface Definition extends RouteDocs {
+  /** Checks the request itself, because the protocol prescribes the answers. */
   handle(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise<Response>;
 }
 
-/** The reserved control routes of Durable Streams (§6, §7), below `__ds` at a stream root. */
-export function subscriptionRoutes(routes: Routes, api: Api): void {
-  const known = new KnownKeys(api);
-  const ofOwners = [listKeys, revokeKeys, put, list, get, remove, link, unlink];
-  for (const { handle, ...route } of [...ofOwners, claim, callback, ack, release]) {
-    describeControl(routes, route);
-    routes.on(route.method, route.path, (c) =>
+const knownKeys = new WeakMap<Api, KnownKeys>();
+
+function control({ handle, ...docs }: Definition): Route {
+  return (routes, api, place) => {
+    const known = knownKeys.get(api) ?? new KnownKeys(api);
+    knownKeys.set(api, known);
+    describeControl(routes, { ...place, ...docs });
+    routes.on(place.method, place.path, (c) =>
       handle(c, api, known).catch((error: unknown) => responseOf(refusalReply(error))),
     );
-  }
-  routes.descriptions.push(describeWakes);
+  };
 }
 
-const root = "/v1/stream/__ds";
-const subscription = `${root}/subscriptions/{id}`;
-
 /** The public keys are open to all, because every webhook needs them (§6.5). */
-const listKeys: Route = {
-  method: "get",
-  path: `${root}/jwks.json`,
-  operationId: "listWebhookKeys",
+export const listWebhookKeys = control({
   security: [],
   summary: "The public keys of webhook signatures",
   description:
@@ -75,12 +70,9 @@ const listKeys: Route = {
     const headers = { "Content-Type": "application/jwk-set+json", "Cache-Control": cacheControl };
     return c.body(JSON.stringify({ keys }), 200, headers);
   },
-};
+});
 
-const revokeKeys: Route = {
-  method: "delete",
-  path: `${root}/jwks.json`,
-  operationId: "revokeWebhookKeys",
+export const revokeWebhookKeys = control({
   security: [{ bearer: ["admin"] }],
   summary: "Revoke the keys of webhook signatures, after a leak",
   description: "A new key signs at once, and earlier keys are not published any more.",
@@ -92,21 +84,19 @@ const revokeKeys: Route = {
     known.forget(c);
     return response;
   },
-};
+});
 
 /** Creates a subscription, unless it exists with this configuration (§6.2). */
-const put: Route = {
-  method: "put",
-  path: subscription,
-  operationId: "putSubscription",
+export const putSubscription = control({
   security: [{ bearer: ["admin"] }],
   summary: "Subscribe to streams",
   description:
     "Idempotent. A webhook is called (see the webhook `wake`); with the type `pull-wake`, a `#/components/schemas/WakeEvent` is appended to the wake stream, and workers claim. Messages that are appended from now on cause wakes, and with `acks` existing messages do too.",
   body: subscriptionInput,
+  describesMore: describeWakes,
   responses: {
-    200: json(subscriptionOutput, "The subscription exists already, with this configuration."),
-    201: json(subscriptionOutput, "The subscription was created."),
+    200: json("The subscription exists already, with this configuration.", subscriptionOutput),
+    201: json("The subscription was created.", subscriptionOutput),
   },
   refusals: ["WEBHOOK_URL_REJECTED", "SUBSCRIPTION_ALREADY_EXISTS", "QUOTA_EXCEEDED", "INVALID_OFFSET"],
   async handle(c, api, known) {
@@ -132,15 +122,12 @@ const put: Route = {
     const streams = made.streams.filter(({ path }) => allows(grant, "read", path));
     return Response.json({ ...made, streams }, { status: response.status });
   },
-};
+});
 
-const list: Route = {
-  method: "get",
-  path: `${root}/subscriptions`,
-  operationId: "listSubscriptions",
+export const listSubscriptions = control({
   security: [{ bearer: ["read"] }],
   summary: "The subscriptions that the token may read",
-  responses: { 200: json(subscriptionsOutput, "The subscriptions by id, without their streams.") },
+  responses: { 200: json("The subscriptions by id, without their streams.", subscriptionsOutput) },
   async handle(c, api) {
     const grant = await authorizeTargets(c, "read", []);
     const mayRead = (target: string): boolean => allows(grant, "read", target);
@@ -148,16 +135,13 @@ const list: Route = {
     const subscriptions = all.filter((one) => targetsIn(one).every(mayRead)).map(listedOf);
     return c.json({ subscriptions }, 200, { "Cache-Control": "no-store" });
   },
-};
+});
 
 /** Shows a subscription (§6.3), from its replicated state. */
-const get: Route = {
-  method: "get",
-  path: subscription,
-  operationId: "getSubscription",
+export const getSubscription = control({
   security: [{ bearer: ["read"] }],
   summary: "A subscription, and its cursors",
-  responses: { 200: json(subscriptionOutput, "The subscription.") },
+  responses: { 200: json("The subscription.", subscriptionOutput) },
   refusals: ["SUBSCRIPTION_NOT_FOUND"],
   async handle(c, api, known) {
     const id = await authorizeSubscription(c, api, "read");
@@ -166,24 +150,18 @@ const get: Route = {
     const [key] = found.configuration.type === "webhook" ? (await known.of(c, 0)).published : [];
     return c.json(subscriptionOf(found, key?.kid ?? null), 200, { "Cache-Control": "no-store" });
   },
-};
+});
 
-const remove: Route = {
-  method: "delete",
-  path: subscription,
-  operationId: "deleteSubscription",
+export const deleteSubscription = control({
   security: [{ bearer: ["admin"] }],
   summary: "End a subscription",
   responses: { 204: { description: "The subscription was ended, or did not exist." } },
   async handle(c, api) {
     return operate(c, api, { kind: "delete", id: await authorizeSubscription(c, api, "admin") });
   },
-};
+});
 
-const link: Route = {
-  method: "post",
-  path: `${subscription}/streams`,
-  operationId: "linkStreams",
+export const linkStreams = control({
   security: [{ bearer: ["admin"] }],
   summary: "Link more streams to a subscription, at their ends",
   body: streamsInput,
@@ -195,12 +173,9 @@ const link: Route = {
     await authorizeTargets(c, "admin", paths);
     return operate(c, api, { kind: "link", id, paths });
   },
-};
+});
 
-const unlink: Route = {
-  method: "delete",
-  path: `${subscription}/streams/{path}`,
-  operationId: "unlinkStream",
+export const unlinkStream = control({
   security: [{ bearer: ["admin"] }],
   summary: "Unlink a stream that was linked by its name",
   description: "A stream that the pattern matches stays linked.",
@@ -210,50 +185,43 @@ const unlink: Route = {
     const id = await authorizeSubscription(c, api, "admin");
     return operate(c, api, { kind: "unlink", id, path: parsed(linkedPath, c.req.param("path"), "path") });
   },
-};
+});
 
 /** A claim needs `append`, like moving a consumer: the caller that ends a wake marks its work as done. */
-const claim: Route = {
-  method: "post",
-  path: `${subscription}/claim`,
-  operationId: "claimWake",
+export const claimWake = control({
   security: [{ bearer: ["append"] }],
   summary: "Take the wake in flight, or a new one, if there is work",
   body: claimInput,
-  responses: { 200: json(claimOutput, "The worker has the wake.") },
+  responses: { 200: json("The worker has the wake.", claimOutput) },
   refusals: ["SUBSCRIPTION_NOT_FOUND", "ALREADY_CLAIMED", "NO_PENDING_WORK"],
   async handle(c, api) {
     const id = await authorizeSubscription(c, api, "append");
     const { worker } = await jsonBody(c, claimInput);
     return operate(c, api, { kind: "claim", id, worker });
   },
-};
-
-const acknowledging = (kind: "callback" | "ack", operationId: string, summary: string): Route => ({
-  method: "post",
-  path: `${subscription}/${kind}`,
-  operationId,
-  security: [{ wake: [] }],
-  summary,
-  body: ackInput,
-  responses: { 200: json(ackOutput, "The cursors have moved.") },
-  refusals: ["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED", "INVALID_OFFSET"],
-  async handle(c, api, known) {
-    const { payer, ...bearer } = await bearerIn(c, api, known);
-    const { wake_id: wakeId, generation, acks, done } = await jsonBody(c, ackInput);
-    const isDone = done ?? false;
-    const progress = { acks: acks ?? [], isDone, isAll: isDone && !acks };
-    return operate(c, api, { kind, ...bearer, ref: { generation, wakeId }, ...progress }, payer);
-  },
 });
 
-const callback = acknowledging("callback", "answerWake", "Acknowledge as the webhook that was called");
-const ack = acknowledging("ack", "acknowledgeWake", "Acknowledge as the worker that has claimed");
+function acknowledging(kind: "callback" | "ack", summary: string): Route {
+  return control({
+    security: [{ wake: [] }],
+    summary,
+    body: ackInput,
+    responses: { 200: json("The cursors have moved.", ackOutput) },
+    refusals: ["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED", "INVALID_OFFSET"],
+    async handle(c, api, known) {
+      const { payer, ...bearer } = await bearerIn(c, api, known);
+      const { wake_id: wakeId, generation, acks, done } = await jsonBody(c, ackInput);
+      const isDone = done ?? false;
+      const progress = { acks: acks ?? [], isDone, isAll: isDone && !acks };
+      return operate(c, api, { kind, ...bearer, ref: { generation, wakeId }, ...progress }, payer);
+    },
+  });
+}
 
-const release: Route = {
-  method: "post",
-  path: `${subscription}/release`,
-  operationId: "releaseWake",
+export const answerWake = acknowledging("callback", "Acknowledge as the webhook that was called");
+export const acknowledgeWake = acknowledging("ack", "Acknowledge as the worker that has claimed");
+
+export const releaseWake = control({
   security: [{ wake: [] }],
   summary: "Release a claimed wake",
   body: wakeInput,
@@ -264,4 +232,4 @@ const release: Route = {
     const { wake_id: wakeId, generation } = await jsonBody(c, wakeInput);
     return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } }, payer);
   },
-};
+});
