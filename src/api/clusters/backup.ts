@@ -29,7 +29,7 @@ const backupQuery = queryWith({
   }),
 });
 
-/** `GET …/clusters/{cluster}/backup`. */
+/** `GET /v1/cluster/backup`. */
 export const backupCluster = route({
   summary: "Back up a cluster",
   description:

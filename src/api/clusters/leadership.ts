@@ -29,7 +29,7 @@ export const leaderOutput = z
   })
   .openapi("Leader", { example: { leader: 2, term: 2 } });
 
-/** `POST …/clusters/{cluster}/leader`: hands leadership to a member (thesis §3.10). */
+/** `POST /v1/cluster/leader`: hands leadership to a member (thesis §3.10). */
 export const transferLeadership = route({
   summary: "Transfer leadership",
   description:

@@ -63,7 +63,7 @@ const responses = {
   ),
 };
 
-/** `POST …/clusters/{cluster}/members` (paper §6). */
+/** `POST /v1/cluster/members` (paper §6). */
 export const changeMembers = route({
   summary: "Add, remove or replace members",
   description:
@@ -76,7 +76,7 @@ export const changeMembers = route({
   handle: async ({ query, body, visit }) => change(await reachGroup(await visit(), query.group), body),
 });
 
-/** `DELETE …/clusters/{cluster}/members/{id}`. */
+/** `DELETE /v1/cluster/members/{id}`. */
 export const removeMember = route({
   summary: "Remove a member",
   description: "Removing a learner ends the change that added it.",

@@ -26,7 +26,7 @@ const partlyDone = z
   .object({ done: z.int().describe("How many of the first steps are done. At least one is.") })
   .openapi("RestoreProgress", { example: { done: 120 } });
 
-/** `POST …/clusters/{cluster}/restore`. */
+/** `POST /v1/cluster/restore`. */
 export const restoreLogs = route({
   summary: "Bring back logs",
   description:

@@ -13,7 +13,7 @@ export const splitOutput = z
   .object({ into: z.string().describe("The id of the new group.") })
   .openapi("Split", { example: { into: "8" } });
 
-/** `POST …/clusters/{cluster}/groups/{group}/splits` (decision 25). */
+/** `POST /v1/cluster/groups/{group}/splits` (decision 25). */
 export const splitGroup = route({
   summary: "Split a group",
   description:
@@ -30,7 +30,7 @@ export const splitGroup = route({
   },
 });
 
-/** `DELETE …/clusters/{cluster}/groups/{group}/splits/{into}`. */
+/** `DELETE /v1/cluster/groups/{group}/splits/{into}`. */
 export const cancelSplit = route({
   summary: "Cancel a split",
   description: "Only while the new group copies.",

@@ -74,7 +74,7 @@ const tenantsOutput = z
   .object({ tenants: z.array(tenantOutput), cursor: cursorOutput })
   .openapi("Tenants", { example: { tenants: [example], cursor: null } });
 
-/** `GET …/clusters/{cluster}/tenants`. */
+/** `GET /v1/cluster/tenants`. */
 export const listTenants = route({
   summary: "Who uses what",
   description: "The tenants that have stored limits or subscriptions, and the busiest ones of each node.",
