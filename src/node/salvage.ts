@@ -15,27 +15,16 @@ const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reas
 export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged | Failure {
   const boot = storage.load();
   if (boot?.phase !== "started") return failure("not-leader");
-  const { lastTerm, snapshot } = boot;
-  const lastIndex = lastRowAfter(storage, boot.lastIndex);
+  const { lastIndex, lastTerm, snapshot } = boot;
   const page = intactRows(storage, request, lastIndex);
   const isPartial = lastIndex < snapshot.readableIndex;
   return { kind: "salvaged", ...page, lastIndex, lastTerm, isPartial, splits: splitsOf(storage) };
 }
 
-/** The log of a damaged node may seem to end before its last rows, whose terms it can't trust. Their logs must be named too. */
-function lastRowAfter(storage: Storage, index: Index): Index {
-  const beyond = toIndex(Number.MAX_SAFE_INTEGER);
-  for (let after = index; ; ) {
-    const { upTo } = intactRows(storage, { after, bytesMax: 0, countMax: 1 }, beyond);
-    if (upTo === beyond) return after;
-    after = upTo;
-  }
-}
-
 /** A page of rows. It ends at the first damaged row, and names that row. */
 function intactRows(
   storage: Storage,
-  { after, bytesMax, countMax }: Omit<SalvageRequest, "kind">,
+  { after, bytesMax, countMax }: SalvageRequest,
   lastIndex: Index,
 ): Pick<Salvaged, "entries" | "upTo" | "damaged"> {
   const read = (to: number): readonly Entry[] =>

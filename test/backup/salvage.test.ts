@@ -196,7 +196,7 @@ describe("a salvage of one group", () => {
     expect(await scene.salvage()).toMatchObject({ logs: { [high]: records }, groups: [group] });
   });
 
-  test("names the log of a last row whose term is damaged, although the node's log seems to end before it", async () => {
+  test("names the log of a last row whose term is damaged", async () => {
     const scene = await lived();
     await scene.append(high, "rotten");
     scene.fleet.pass(1_000);
