@@ -50,7 +50,6 @@ const modules = [
   }),
   routesIn(() => import("./clusters/members.ts"), "cluster", {
     changeMembers: `post ${cluster}/members`,
-    removeMember: `delete ${cluster}/members/{id}`,
   }),
   routesIn(() => import("./clusters/splits.ts"), "cluster", {
     splitGroup: `post ${cluster}/groups/{group}/splits`,

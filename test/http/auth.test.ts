@@ -30,7 +30,6 @@ describe("without a secret", () => {
     ["GET", "/v1/cluster"],
     ["POST", "/v1/cluster/purge"],
     ["POST", "/v1/cluster/members"],
-    ["DELETE", "/v1/cluster/members/1"],
     ["POST", "/v1/cluster/groups/0/splits"],
     ["DELETE", "/v1/cluster/groups/0/splits/8"],
     ["GET", "/v1/logs"],
@@ -158,7 +157,7 @@ describe("a signed token", () => {
     expect(await status("GET", "/v1/logs?prefix=a%2F&prefix=")).toBe(400);
     expect(await status("GET", "/v1/logs?prefix=&prefix=a%2F")).toBe(400);
     expect(await status("GET", "/v1/cluster")).toBe(403);
-    expect(await status("DELETE", "/v1/cluster/members/1")).toBe(403);
+    expect(await status("POST", "/v1/cluster/members")).toBe(403);
     expect(await status("POST", "/v1/cluster/purge")).toBe(403);
   });
 

@@ -92,8 +92,8 @@ describe.each([
 
   test("a new Worker finds it after the members that they name have lost their storage", async () => {
     for (const node of [4, 5, 6]) {
-      nodes.fleet.wipe(`${group}/${node}`);
       await replace(id, node);
+      nodes.fleet.wipe(`${group}/${node}`);
     }
     await expectFound([7, 8, 9]);
   });
@@ -222,9 +222,9 @@ test("a split ends if only an added node knows that a lost new node was replaced
   nodes.fleet.pass(1_000);
   for (const id of [1, 2]) await replace("8", id);
   nodes.fleet.passes = () => true;
+  expect(nodes.stepAt("main/1")).toBe("founding");
   nodes.fleet.wipe("main~8/3");
   nodes.fleet.pass(3_000);
-  expect(nodes.stepAt("main/1")).toBe("founding");
-  await replace("8", 3);
+  expect(nodes.fleet.node("main~8/4").configuration?.voters).toEqual([4, 5, 6]);
   expect(nodes.stepAt("main/1")).toBeUndefined();
 });

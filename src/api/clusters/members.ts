@@ -1,4 +1,4 @@
-import { groupQuery, naturalParameter, nodeId, nodeIds } from "../../http/parameters.ts";
+import { groupQuery, nodeIds } from "../../http/parameters.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
 import { type Configuration, isMember } from "../../raft/configuration.ts";
@@ -16,8 +16,6 @@ import { configurationExample, configurationOf, configurationOutput } from "./co
 import { reachGroup } from "./surveys.ts";
 
 const placeInput = z.strictObject({ region: z.enum(regions) });
-const expectedIndex =
-  "Only if `configuration.index` is this, so that a repeated request changes the members only once.";
 
 const membersInput = z
   .strictObject({
@@ -27,7 +25,13 @@ const membersInput = z
       .default([])
       .describe("New nodes, and their regions. Nodes for `sam`, `afr` and `me` start in other regions."),
     remove: nodeIds(NODES_MAX).default([]).describe("Numbers of members."),
-    expected_index: z.int().min(0).optional().describe(expectedIndex),
+    expected_index: z
+      .int()
+      .min(0)
+      .optional()
+      .describe(
+        "Only if `configuration.index` is this, so that a repeated request changes the members only once.",
+      ),
   })
   .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
   .openapi("MembersInput", { example: { add: [{ region: "eeur" }], remove: [1] } });
@@ -67,26 +71,13 @@ const responses = {
 export const changeMembers = route({
   summary: "Add, remove or replace members",
   description:
-    "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters.",
+    "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters. To end a change that makes no progress, remove its new nodes.",
   allows: "admin",
   problems,
   query: queryWith(groupQuery),
   body: membersInput,
   responses,
   handle: async ({ query, body, visit }) => change(await reachGroup(await visit(), query.group), body),
-});
-
-/** `DELETE /v1/cluster/members/{id}`. */
-export const removeMember = route({
-  summary: "Remove a member",
-  description: "Removing a learner ends the change that added it.",
-  allows: "admin",
-  problems,
-  params: z.object({ id: nodeId }),
-  query: queryWith({ ...groupQuery, expected_index: naturalParameter().optional().describe(expectedIndex) }),
-  responses,
-  handle: async ({ params: { id }, query: { group, expected_index }, visit }) =>
-    change(await reachGroup(await visit(), group), { add: [], remove: [id], expected_index }),
 });
 
 /** The pause between two attempts to change the members, ms. */

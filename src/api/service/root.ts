@@ -4,7 +4,7 @@ import { files, script, style } from "#page";
 import { prefixOf } from "../../http/env.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
-import { type Route, route } from "../../routing/api-route.ts";
+import { route } from "../../routing/api-route.ts";
 
 /** Links for people and programs, below the prefix of the app. */
 const links = {
@@ -72,10 +72,17 @@ export const root = route({
   },
 });
 
-/** `GET /page/NAME`: the scripts and the style of the page at `/`. Open to all. Only the page asks for them, so the document leaves them out. */
-export const pageFile: Route = (routes, _api, { method, path }) =>
-  routes.on(method, path, (c) => {
-    const file = c.req.param("file") ?? "";
+/** `GET /page/NAME`: the scripts and the style of the page at `/`. Open to all. Ignores `Accept`. */
+export const pageFile = route({
+  summary: "A file of the page at /",
+  params: z.object({ file: z.string() }),
+  responses: {
+    200: {
+      description: "A script or a style sheet. Its name changes with its content.",
+      content: { "text/javascript": { schema: z.string() }, "text/css": { schema: z.string() } },
+    },
+  },
+  handle({ c, params: { file } }) {
     const text = Object.hasOwn(files, file) ? files[file] : undefined;
     if (text === undefined)
       throw new Problem("route-not-found", `The page has no such file now. Load ${prefixOf(c.env)}/ again.`);
@@ -84,4 +91,5 @@ export const pageFile: Route = (routes, _api, { method, path }) =>
       "Cache-Control": "public, max-age=31536000, immutable",
       "X-Content-Type-Options": "nosniff",
     });
-  });
+  },
+});

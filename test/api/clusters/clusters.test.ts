@@ -157,7 +157,7 @@ describe("a group whose nodes have all lost their storage", () => {
       const [other, id, [name]] = lost === "main" ? ["main~8", "8", namesIn(3)] : ["main", "0", namesIn(0)];
       await api.bootstrap();
       await api.send("PUT", `/v1/logs/${name}`);
-      await api.send("DELETE", `/v1/cluster/members/1?group=${id}`);
+      await api.sendJson("POST", `/v1/cluster/members?group=${id}`, { remove: [1] });
       api.nodes.loseStorage(`${other}/1`);
       wipe(lost);
       expect(await api.sibling().send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
@@ -207,7 +207,7 @@ describe("a group whose nodes have all lost their storage", () => {
   test("is not set up again after its witness was lost, if the members have changed since", async () => {
     await api.bootstrap();
     api.nodes.witnessed.clear();
-    await api.send("DELETE", "/v1/cluster/members/3");
+    await api.sendJson("POST", "/v1/cluster/members", { remove: [3] });
     wipe("main");
     await refusedAs("node-lost");
   });

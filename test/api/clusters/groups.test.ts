@@ -100,7 +100,7 @@ test("leadership, members and a crash concern only the group that is named", asy
   const api = await fourGroups();
   await api.sibling().sendJson("POST", `${cluster}/leader?group=4`, { node: 2 });
   await api.sibling().sendJson("POST", `${cluster}/members?group=8`, { add: [{ region: "oc" }] });
-  await api.sibling().send("DELETE", `${cluster}/members/3?group=c`);
+  await api.sibling().sendJson("POST", `${cluster}/members?group=c`, { remove: [3] });
   expect((await api.send("GET", cluster)).json.groups).toMatchObject([
     { leader: 1, configuration: { voters: [1, 2, 3] } },
     { leader: 2, configuration: { voters: [1, 2, 3] } },

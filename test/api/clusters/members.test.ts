@@ -12,7 +12,8 @@ const change = (body: unknown, isolate = api) =>
     body: typeof body === "string" ? body : JSON.stringify(body),
     headers: { "Content-Type": "application/json" },
   });
-const remove = (id: number | string, query = "") => api.send("DELETE", `/v1/cluster/members/${id}${query}`);
+const remove = (id: number, query = "") =>
+  api.sendJson("POST", `/v1/cluster/members${query}`, { remove: [id] });
 const status = async (isolate = api) => (await isolate.send("GET", "/v1/cluster")).json;
 const members = async (isolate = api): Promise<number[]> =>
   (await status(isolate)).members.map(({ id }: { id: number }) => id);
@@ -120,9 +121,9 @@ describe("a change that expects a configuration", () => {
     expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject({ status: 202 });
     const stale = problem(412, "stale-configuration", { configuration: { index: 20 } });
     expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject(stale);
-    expect(await remove(4, "?expected_index=0")).toMatchObject(stale);
+    expect(await change({ remove: [4], expected_index: 0 })).toMatchObject(stale);
     expect(await members()).toEqual([1, 2, 3, 4]);
-    expect(await remove(4, "?expected_index=20")).toMatchObject({ status: 202 });
+    expect(await change({ remove: [4], expected_index: 20 })).toMatchObject({ status: 202 });
   });
 
   test("is not tried anew when another one overtakes it", async () => {
@@ -259,15 +260,8 @@ describe("a body that is refused:", () => {
     expect(await change("x".repeat(4_097))).toMatchObject(problem(413, "too-large"));
   });
 
-  test.each(["0", "-1", "x", "01", "1.0", "9007199254740992"])("the number %s in a path", async (id) => {
-    expect(await remove(id)).toMatchObject(problem(400, "invalid-request"));
+  test.each(["?expected_index=0", "?force=1"])("the query %s", async (query) => {
+    expect(await remove(1, query)).toMatchObject(problem(400, "invalid-request"));
+    expect(await members()).toEqual([1, 2, 3]);
   });
-
-  test.each(["?expected_index=", "?expected_index=-1", "?expected_index=0&expected_index=0", "?force=1"])(
-    "the query %s",
-    async (query) => {
-      expect(await remove(1, query)).toMatchObject(problem(400, "invalid-request"));
-      expect(await members()).toEqual([1, 2, 3]);
-    },
-  );
 });

@@ -45,7 +45,7 @@ describe("the OpenAPI document", () => {
   });
 
   test("has every route that the app serves, and no other", () => {
-    const hidden = ["get /page/{file}", "get /openapi.json", "post /mcp", "post /v1/local/nodes/{id}/abort"];
+    const hidden = ["get /openapi.json", "post /mcp", "post /v1/local/nodes/{id}/abort"];
     // What is of no one method is middleware, or a refusal of all else.
     const served = api.routes
       .filter(({ method }) => method !== "ALL")
@@ -99,12 +99,12 @@ describe("the OpenAPI document", () => {
       "put /v1/cluster/tenants/{prefix}/limits",
       "post /v1/cluster/leader",
       "post /v1/cluster/members",
-      "delete /v1/cluster/members/{id}",
       "post /v1/cluster/groups/{group}/splits",
       "delete /v1/cluster/groups/{group}/splits/{into}",
       "get /v1/cluster/backup",
       "post /v1/cluster/restore",
       "get /",
+      "get /page/{file}",
       "post /v1/cluster/purge",
       "get /healthz",
       "get /readyz",
