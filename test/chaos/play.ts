@@ -13,6 +13,9 @@ import type { WriterPlan } from "./world/plan.ts";
 import { FOLLOWER_PATIENCE_MS, PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
 
+/** The pause between two looks at the cursors, ms. Without it, the looks delay the deliverer on a busy machine until leases end. */
+const cursorsPollMs = 250;
+
 /**
  * Lets the clients of a scene work through its faults, ends the faults, and waits until all come to the end. Returns
  * the final logs. `work` runs the writers and the faults.
@@ -60,8 +63,12 @@ export function write(scene: Scene, plan: WriterPlan): Promise<void> {
 
 /** Waits until all cursors are at the ends of their streams. */
 async function settled(subscription: Subscription, logs: FinalLogs): Promise<void> {
-  await until(async () => {
-    const offsets = await subscription.show();
-    return subscription.history.streams.every((path) => (offsets[path] ?? 0) === logs.get(path)?.length);
-  }, PATIENCE_MS);
+  await until(
+    async () => {
+      const offsets = await subscription.show();
+      return subscription.history.streams.every((path) => (offsets[path] ?? 0) === logs.get(path)?.length);
+    },
+    PATIENCE_MS,
+    cursorsPollMs,
+  );
 }
