@@ -10,6 +10,17 @@ function cutOff(fleet: Fleet, ...nodes: readonly string[]): void {
   fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
 }
 
+test("the new nodes of a cancelled split give up for good", () => {
+  const fleet = filled();
+  cutOff(fleet, "main~8/3");
+  fleet.ask("main/1", { kind: "split" });
+  fleet.pass(500);
+  expect(fleet.ask("main/1", cancel)).toMatchObject({ kind: "split" });
+  fleet.until(() => fleet.node("main~8/1").status()?.isRemoved === true);
+  fleet.restart("main~8/1");
+  expect(fleet.node("main~8/1").status()).toMatchObject({ isRemoved: true, lastIndex: 0 });
+});
+
 test("a split is not cancelled once the logs have moved, even if all new nodes lose their storage", () => {
   const fleet = filled();
   fleet.ask("main/1", { kind: "split" });

@@ -16,14 +16,14 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/reading/replica.ts",
     original: "this.#splits.pulled(query, upTo)",
     fault: "this.#splits.pulled(query, this.#raft.state.lastIndex)",
-    seed: 97,
+    seed: 114,
   },
   {
     name: "split: the leader checks its slots by committed entries only",
     file: splits,
     original: "steps.split <= index",
     fault: "steps.split <= Math.min(index, this.#raft.state.commitIndex)",
-    seed: 48,
+    seed: 49,
   },
   {
     name: "split: a read's slot is checked only when the read arrives",
@@ -51,7 +51,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: splits,
     original: "hasSlot(slots, slotOfLife(life))",
     fault: "hasSlot(slots, slotOf(life.name))",
-    seed: 57,
+    seed: 58,
   },
   {
     name: "split: a message of its group starts an unborn node",
@@ -110,13 +110,6 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 332,
   },
   {
-    name: "split: a node forgets that it has given up",
-    file: founding,
-    original: "this.#removeRows(hardState)",
-    fault: "this.#removeRows(null)",
-    seed: 50,
-  },
-  {
     name: "split: answers lack the cuts",
     file: "src/node/node.ts",
     original: "{ cuts: splits.cuts, ...given }",
@@ -136,13 +129,6 @@ export const splitMutants: readonly SplitMutant[] = [
     original: "({ life }) => holds(slots, life)",
     fault: "() => true",
     seed: 2,
-  },
-  {
-    name: "split: a sign takes part in consensus",
-    file: "src/node/node.ts",
-    original: "stored && isSign(stored.identity) ? asRemoved(stored) : stored",
-    fault: "stored",
-    seed: 73,
   },
   {
     name: "split: a leader forgets that it got half of a snapshot",

@@ -56,4 +56,20 @@ export const testedMutants: readonly TestedMutant[] = [
     tests: "test/node/archive.test.ts",
     named: "while a member was absent",
   },
+  {
+    name: "split: a node forgets that it has given up",
+    file: "src/node/groups/founding.ts",
+    original: "this.#removeRows(hardState)",
+    fault: "this.#removeRows(null)",
+    tests: "test/node/split-ends.test.ts",
+    named: "give up for good",
+  },
+  {
+    name: "split: a sign takes part in consensus",
+    file: "src/node/node.ts",
+    original: "stored && isSign(stored.identity) ? asRemoved(stored) : stored",
+    fault: "stored",
+    tests: "test/routing/lost-nodes.test.ts",
+    named: "makes no majority",
+  },
 ];
