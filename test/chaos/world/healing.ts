@@ -21,6 +21,7 @@ export async function loseStorage(scene: Scene, group: string, place: number): P
 export async function damageRow(scene: Scene, group: string, place: number, log?: string): Promise<number> {
   const node = await victimIn(scene, group, place);
   const seed = scene.randomOf(`damage ${scene.settled}`).below(2 ** 31);
+  scene.hasDamage = true;
   await ask(scene, "PUT", `/chaos/damage?place=${node}&group=${group}`, { seed, log });
   return node;
 }
@@ -47,7 +48,7 @@ export async function flawsLeft(
   const { url } = scene.cluster;
   let flaws: readonly string[] = [];
   const isHealed = async (): Promise<boolean> => {
-    flaws = await flawsIn(url, group);
+    flaws = await flawsIn(scene, group);
     if (flaws.length > 0) await fetch(new URL("/v1/logs?limit=1", url)).then((answer) => answer.text());
     return flaws.length === 0;
   };
@@ -55,7 +56,8 @@ export async function flawsLeft(
   return flaws.map((flaw) => `the group does not heal: ${flaw}`);
 }
 
-async function flawsIn(url: string, group: string): Promise<readonly string[]> {
+async function flawsIn(scene: Scene, group: string): Promise<readonly string[]> {
+  const { url } = scene.cluster;
   const { configuration, members } = await statusOf(url, groupQuery(group));
   if (configuration.state !== "stable") return [`its configuration is ${configuration.state}`];
   const found = String(members.map(({ region }) => region).toSorted());
@@ -63,6 +65,7 @@ async function flawsIn(url: string, group: string): Promise<readonly string[]> {
     return [`its members are in ${found}`];
   const flaws = members.map(async ({ id, state }) => {
     if (state !== "started") return [`node ${id} is ${state}`];
+    if (!scene.hasDamage) return [];
     const isDamaged = await untilServed<boolean>(new URL(`/chaos/damage?place=${id}&group=${group}`, url));
     return isDamaged ? [`node ${id} has a damaged row`] : [];
   });

@@ -51,6 +51,8 @@ export class Scene {
   isLull = false;
   /** Writers pause at this number of batches, so that they have some left for the next split. */
   heldAt = Number.POSITIVE_INFINITY;
+  /** Whether a row was damaged. Only then are nodes asked for such rows: the production Worker has no route for it. */
+  hasDamage = false;
   /** Whether the faults are over. */
   isHealed = false;
   readonly #lines = new Map<string, Line>();
