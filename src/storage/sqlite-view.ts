@@ -3,12 +3,19 @@ import { decodeLogState } from "../log/state-codec.ts";
 import { type LogId, toSeq, type Volume } from "../log/types.ts";
 import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../log/view.ts";
 import type { Index } from "../raft/types.ts";
-import { type DocumentRange, StorageError } from "./contract.ts";
+import { type DocumentRange, damagedRow, StorageError } from "./contract.ts";
 import { limitTo, type Sql, type SqlValue } from "./database.ts";
 import { toDocumentValue, toVolumeOf, traitsOf } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
 import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
-import { type Header, readHeader, readHeaders, rowsOf, toHeader } from "./sqlite-header.ts";
+import {
+  type Header,
+  hasIntactHeader,
+  headerColumns,
+  readHeader,
+  rowsOf,
+  toHeader,
+} from "./sqlite-header.ts";
 
 const lastOfLog = `WHERE idx = ${lastRowOf("?1", "?2")}`;
 
@@ -39,8 +46,16 @@ export class SqliteView implements LogView {
   }
 
   forksOf(log: LogId): readonly LogId[] {
-    const states = readHeaders(this.#sql, "WHERE source = ? AND idx <= ?", log, this.#upTo);
-    return [...new Set(states.map((state) => state.log))];
+    const query = `SELECT ${headerColumns} FROM entries WHERE source = ? AND idx <= ?`;
+    const forks = new Set<LogId>();
+    let damaged: SqlValue[] | undefined;
+    // A log can have any number of forks, so their rows are checked one at a time, and not kept.
+    for (const row of this.#sql.exec(query, log, this.#upTo).raw()) {
+      if (hasIntactHeader(row)) forks.add(toHeader(row).log);
+      else damaged = row;
+    }
+    if (damaged !== undefined) throw damagedRow(damaged[0] as Index);
+    return [...forks];
   }
 
   tail(log: LogId): Tail {
