@@ -58,11 +58,12 @@ interface Archived {
   readonly entries: readonly Entry[];
 }
 
-const lossCauses = ["damaged-row", "partial-snapshot", "lost-split"] as const;
+const lossCauses = ["damaged-row", "partial-snapshot", "lost-split", "silent-node"] as const;
 
 /**
  * Something that a salvage could not read. `damaged-row`: the row at the index `at`, of this `log` if that is known.
  * `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new group that begins at the slot `at`.
+ * `silent-node`: the node with the number `at`.
  */
 export interface Loss {
   readonly kind: "loss";

@@ -48,6 +48,7 @@ function splitsOf(storage: Storage): Salvaged["splits"] {
     return splitsIn(storage.steps()).map(({ at, regions, steps }) => ({
       at,
       regions,
+      isSplit: steps.split !== NEVER,
       isReleased: steps.released !== NEVER,
     }));
   } catch (error) {

@@ -22,7 +22,9 @@ export interface Salvaged {
   /** The node has only the beginning of a Raft snapshot. So it lacks rows that later entries replace, and those entries too. */
   readonly isPartial: boolean;
   /** The splits in the node's log, at any step. Null: a step is damaged. */
-  readonly splits: readonly (Pick<Cut, "at" | "regions"> & { readonly isReleased: boolean })[] | null;
+  readonly splits:
+    | readonly (Pick<Cut, "at" | "regions"> & Readonly<Record<"isSplit" | "isReleased", boolean>>)[]
+    | null;
 }
 
 /** Asks one node for a part of the volume with this name. */

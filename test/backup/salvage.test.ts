@@ -104,6 +104,46 @@ describe("a salvage of one group", () => {
     );
   });
 
+  test("reads a damaged row of the newest log from another survivor", async () => {
+    const scene = await lived({ sleepAfterMs: 0 });
+    scene.down.add("main/2");
+    await scene.append(low, "l2");
+    scene.wipe("main", 3);
+    scene.damage("main/1", "l1");
+    scene.fleet.damage("main/1", "UPDATE node SET damage = 'found'");
+    scene.fleet.restart("main/1");
+    scene.down.clear();
+    expect(await scene.salvage()).toMatchObject({
+      logs: { ...all, [low]: ["l0", "l1", "l2"] },
+      groups: [{ from: 1, losses: [], gaps: [] }],
+    });
+  });
+
+  test("names a silent node, which may be newer than a survivor that was replaced long ago", async () => {
+    const scene = await lived({ sleepAfterMs: 0 });
+    scene.damage("main/3", "h0");
+    scene.fleet.pass(3_000);
+    await scene.append(low, "l2");
+    scene.witnessed.set("main", { groups: 1, lastId: 4 });
+    scene.wipe("main", 1, 2);
+    scene.down.add("main/4");
+    expect((await scene.salvage()).text).toContain("Node 4 did not answer");
+    scene.down.clear();
+    expect((await scene.salvage()).logs).toEqual({ ...all, [low]: ["l0", "l1", "l2"] });
+  });
+
+  test("names a new group whose only survivor is silent", async () => {
+    const scene = await lived({ sleepAfterMs: 0 });
+    scene.beginSplit();
+    scene.down.add("main~8/3");
+    scene.fleet.pass(2_000);
+    scene.wipe("main", 1, 2);
+    scene.wipe("main~8", 1, 3);
+    scene.down.delete("main~8/3");
+    scene.down.add("main~8/2");
+    expect((await scene.salvage()).text).toContain("The new group 8 has no survivor that answers");
+  });
+
   test("takes the newest last term, not the longest log", async () => {
     const scene = await lived({ sleepAfterMs: 0 });
     scene.down.add("main/1");

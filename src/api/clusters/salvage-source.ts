@@ -10,7 +10,7 @@ import type { DoneAnswer } from "../../transport/answers.ts";
 import type { Salvaged, SalvagePartRequest, SalvageRequest } from "../../transport/salvage.ts";
 import type { Status } from "../../transport/status.ts";
 import { BackupSource, partLimits, type RowsPage } from "./backup-source.ts";
-import { endOfSlots, possibleSplits, survivorOf } from "./survivors.ts";
+import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
 
 /**
  * Reads the parts of one group for a salvage (decision 16): as usual if it has a leader, else from its survivor with the newest log.
@@ -19,13 +19,17 @@ import { endOfSlots, possibleSplits, survivorOf } from "./survivors.ts";
  * were read. A truncation changes the log's last term, so each page must have the last term of the first one.
  */
 export class SalvageSource extends BackupSource {
-  /** Null: the group has a leader, or no node has a log. */
-  #survivor: Status | null = null;
+  #survivors: Survivors = { nodes: [], silent: [] };
   #isLed = true;
   /** The node of the last page. */
   #node: NodeId = 0;
   /** The survivor's last answer. */
   #last: Salvaged | null = null;
+
+  /** Null: the group has a leader, or no node has a log. */
+  get #survivor(): Status | null {
+    return this.#survivors.nodes[0] ?? null;
+  }
 
   /** Where the rows come from. Call `firstAfter` first. */
   get from(): SalvagedFrom {
@@ -40,7 +44,7 @@ export class SalvageSource extends BackupSource {
       if (!(error instanceof Problem) || !["no-leader", "unreadable"].includes(error.kind)) throw error;
     }
     this.#isLed = false;
-    this.#survivor = await survivorOf(this.visit());
+    this.#survivors = await survivorsOf(this.visit());
     return super.firstAfter(after);
   }
 
@@ -61,10 +65,25 @@ export class SalvageSource extends BackupSource {
       this.#node = this.#survivor.identity.id;
       this.#last = await this.#ask({ kind: "salvage", after, ...partLimits });
       if (this.#last.lastTerm !== this.#survivor.lastTerm) throw this.#changed();
+      this.#last = await this.#completed(this.#last);
     }
     const { entries = [], upTo = toIndex(0), lastIndex: index = toIndex(0) } = this.#last ?? {};
     const result = { kind: "rows", entries, upTo, isArchived: true, slots: this.#firstSlots } as const;
     return { result, index, node: this.#node };
+  }
+
+  /** A page whose damaged row is read from another survivor, if one is sure to have the same entry (Log Matching, paper §5.3). */
+  async #completed(page: Salvaged): Promise<Salvaged> {
+    if (page.damaged === null) return page;
+    const { index } = page.damaged;
+    const request = { kind: "salvage", after: toIndex(index - 1), bytesMax: 0, countMax: 1 } as const;
+    for (const { identity, commitIndex } of this.#survivors.nodes.slice(1)) {
+      const other = await this.#ask(request, identity.id);
+      const isSame = commitIndex >= index || (other.lastTerm === page.lastTerm && other.lastIndex >= index);
+      const copy = other.entries.find((entry) => entry.index === index);
+      if (isSame && copy !== undefined) return { ...page, entries: [...page.entries, copy], damaged: null };
+    }
+    return page;
   }
 
   #changed(): Problem {
@@ -74,10 +93,10 @@ export class SalvageSource extends BackupSource {
     );
   }
 
-  #ask<R extends SalvageRequest | SalvagePartRequest>(request: R): Promise<DoneAnswer<R>> {
+  #ask<R extends SalvageRequest | SalvagePartRequest>(request: R, node = this.#node): Promise<DoneAnswer<R>> {
     const { api, call, cluster } = this.visit();
     this.queries += 1;
-    return api.router.toNode(call, cluster, this.#node, request);
+    return api.router.toNode(call, cluster, node, request);
   }
 
   protected override async *partsOf(page: RowsPage, after: Index): AsyncGenerator<Part, void, undefined> {
@@ -109,6 +128,9 @@ export class SalvageSource extends BackupSource {
     const loss = (cause: Loss["cause"], at: number): Loss => ({ kind: "loss", cause, at, log: null });
     if (this.#last?.isPartial) yield loss("partial-snapshot", page.index);
     if (this.#isLed && until > slots.until) yield loss("lost-split", slots.until);
+    for (const { at, isSplit } of this.#last?.splits ?? [])
+      if (isSplit && at > slots.from && at < until) yield loss("lost-split", at);
+    for (const id of this.#survivors.silent) yield loss("silent-node", id);
     yield* super.ending({ ...page, result: { ...page.result, slots: { ...slots, until } } });
   }
 

@@ -1,4 +1,5 @@
 import { firstSlotOf, groupsMax, SLOTS, type Slots } from "../../log/slot.ts";
+import type { NodeId } from "../../raft/types.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { type Cluster, groupsOf, splitOff } from "../../routing/cluster.ts";
 import type { Survey } from "../../routing/survey.ts";
@@ -26,23 +27,29 @@ const surveyOf = (at: Visit): Promise<Survey> => at.api.router.survey(at.call, a
 /** A node of a new group has a log of its own only once it is born. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
 
+/** The nodes of a group that have a log, the newest log first, and the nodes that don't answer. */
+export interface Survivors {
+  readonly nodes: readonly Status[];
+  readonly silent: readonly NodeId[];
+}
+
 /**
- * The node of the visit's group with the newest log. Of equal logs it takes one that is not damaged. Null: no node has a log. Throws
- * the problem `no-leader` if only a silent node may have one, because silence is no loss.
+ * The survivors of the visit's group. Of equal logs, one that is not damaged comes first. Throws the problem `no-leader` if only a silent
+ * node may have a log, because silence is no loss.
  */
-export async function survivorOf(at: Visit): Promise<Status | null> {
+export async function survivorsOf(at: Visit): Promise<Survivors> {
   const { statuses, found } = await surveyOf(at);
   const damage = (status: Status): number => Number(status.damage !== undefined);
-  const [survivor = null] = statuses
+  const nodes = statuses
     .filter(hasLog)
     .sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || damage(a) - damage(b));
-  if (survivor === null && [...found.values()].includes("unreachable"))
-    throw failureProblem("not-leader", at.cluster.name);
-  return survivor;
+  const silent = [...found.keys()].filter((id) => found.get(id) === "unreachable");
+  if (nodes.length === 0 && silent.length > 0) throw failureProblem("not-leader", at.cluster.name);
+  return { nodes, silent };
 }
 
 /** A split that may have happened. */
-type Candidate = NonNullable<Salvaged["splits"]>[number];
+type Candidate = Omit<NonNullable<Salvaged["splits"]>[number], "isSplit">;
 
 /** How many slots in a row may begin a group. A split that was cancelled moves the next one by a slot. */
 const attemptsMax = 4;

@@ -48,6 +48,8 @@ function lossText({ cause, at, log }: Omit<Loss, "kind">): string {
     case "partial-snapshot":
       return "This node was still copying its group's rows, so whole logs may be missing.";
     case "lost-split":
-      return `The new group ${groupIdAt(at)} has no survivor. Its logs are saved as they were at the split.`;
+      return `The new group ${groupIdAt(at)} has no survivor that answers. Its logs are saved as they were at the split.`;
+    case "silent-node":
+      return `Node ${at} did not answer, and may hold newer records. If it comes back, salvage again.`;
   }
 }
