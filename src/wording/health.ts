@@ -114,7 +114,7 @@ export function troubleOf(group: Group, elections = 0): Health | null {
 
 /** What the cluster has done by itself about a faulty member. It lacks the time and the full stop. */
 export function replacementText({ node, fault, by, state }: MemberReplacement): string {
-  const step = { running: "is taking", done: "took", failed: "failed to take" }[state];
+  const step = { running: "began to take", done: "took", failed: "failed to take" }[state];
   return `Node ${node} ${fault === "damaged" ? "was damaged" : "lost its storage"}, and node ${by} ${step} its place`;
 }
 
@@ -225,7 +225,7 @@ function weakened({ configuration, members, split, overload }: Group): Health | 
     full.length > 0 &&
       `It serves, but the storage of ${named(full)} is nearly full. Delete or trim logs now, before it stops.`,
     faulty.length > 0 &&
-      `It serves, but the storage of ${named(faulty)} is lost or damaged. The cluster replaces such a node by itself, once it is awake and does not split.`,
+      `It serves, but the storage of ${named(faulty)} is lost or damaged. The cluster replaces such a node by itself.`,
     missing.length > 0 &&
       `It serves, but ${named(missing)} can't be reached. If that lasts: \`timberline members replace ${missing[0]?.id}\`.`,
     waiting.length > 0 &&

@@ -206,6 +206,16 @@ describe("a removed first node with an uncommitted change at the highest index",
   });
 });
 
+test("the status wakes a sleeping group that has an empty member, so that it is replaced", async () => {
+  nodes.fleet.pass(1_000);
+  nodes.fleet.wipe("main/3");
+  await api.send("GET", "/v1/cluster");
+  nodes.fleet.pass(1_000);
+  const { configuration } = (await api.send("GET", "/v1/cluster")).json;
+  const last_replacement = { node: 3, fault: "storage-lost", by: 4, state: "done" };
+  expect(configuration).toMatchObject({ voters: [1, 2, 4], last_replacement });
+});
+
 test("a look at a group that is only planned calls none of its nodes, which may not be placed yet", async () => {
   nodes.fleet.passes = (_, to) => !to.startsWith("main~8");
   nodes.fleet.ask("main/1", { kind: "read-index" });

@@ -45,14 +45,18 @@ export async function surveyGroup(at: Visit, heard?: () => void): Promise<Survey
   return seen;
 }
 
-/** The member to wake, if a sleep hides that the leader is gone. Or the leader of a new group, whose alarm for the clearing may be lost. */
+/**
+ * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work: a member to replace, or
+ * the clearing of a new group, whose alarm may be lost.
+ */
 function toWake(seen: Survey, group: Cluster): NodeAddress | undefined {
-  const { leader, statuses } = seen;
+  const { leader, statuses, found } = seen;
   const members = membersFound(seen, group);
   const sleepers = members.filter(({ id }) =>
     statuses.some(({ identity, asleep }) => asleep && identity.id === id),
   );
-  if (leader !== null) return leader.split && sleepers.find(({ id }) => id === leader.identity.id);
+  const hasWork = leader?.split !== undefined || members.some(({ id }) => found.get(id) === "absent");
+  if (leader !== null) return hasWork ? sleepers.find(({ id }) => id === leader.identity.id) : undefined;
   return sleepers.length > members.length / 2 ? sleepers[0] : undefined;
 }
 

@@ -109,6 +109,16 @@ test("nodes are added, replaced and removed, and that is seen", async () => {
   await expect.poll(voters).toEqual([1, 2, 5]);
 });
 
+test("a node that has lost its storage is replaced while somebody only watches, and that is seen", async () => {
+  const { leader, members } = await cluster.status();
+  const { id } = members.find((member) => member.id !== leader) ?? {};
+  await fetch(`${local.url}/v1/local/nodes/${id}/abort?erase=true`, { method: "POST" });
+  await opened.page
+    .getByText(new RegExp(`Node ${id} lost its storage, and node \\d+ took its place`))
+    .waitFor();
+  await expectSound(opened);
+});
+
 test("without the API nothing says that it is live or well; once it is back, all goes on", async () => {
   const { page } = opened;
   const log = client.log("silence");
