@@ -88,6 +88,7 @@ describe("a salvage of one group", () => {
     expect(await scene.salvage()).toMatchObject({
       logs: all,
       groups: [{ from: "leader", index: lastIndex }],
+      text: expect.stringContaining("none needed a salvage"),
     });
   });
 

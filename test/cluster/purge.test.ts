@@ -51,7 +51,7 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
     code: 0,
     stdout: expect.stringMatching(/^Erased main: \d nodes in 2 groups, and [1-9]\d* volumes? of the archive/),
   });
-  expect((await program.run("purge", "main", "--confirm", "main")).stdout).toContain("Nothing is left");
+  expect((await program.run("purge", "main", "--confirm", "main")).stdout).toContain("Nothing was erased");
 
   // The local bucket removes its files after it has answered.
   await expect.poll(() => volumes().filter((file) => old.includes(file))).toEqual([]);

@@ -34,7 +34,10 @@ export const purgeCluster = route({
   async handle({ c, body: { name }, visit }) {
     const at = await visit();
     if (name === at.cluster.name)
-      throw new Problem("cluster-in-use", `${name} is the cluster that this Worker serves.`);
+      throw new Problem(
+        "cluster-in-use",
+        `${name} is the cluster that this Worker serves. Nothing was erased.`,
+      );
     const purged = purging.purgeCluster(at.call, clusterOf(name, at.cluster.regions));
     return c.json(await reachingAll(leftMs(at), purged, `Not all of ${name} is erased yet. Purge it again.`));
   },

@@ -14,7 +14,9 @@ export async function* partsIn(paths: readonly string[]): AsyncGenerator<Part> {
     const position: Position = new Position(earlier);
     for await (const part of partsOfFile(path, position)) {
       if (part.kind === "head" && !position.continuesEarlier(part))
-        throw new Failure(`${path} is a backup of another cluster.`);
+        throw new Failure(
+          `${path} does not continue the file before it: one is a salvage, or of another cluster.`,
+        );
       yield part;
     }
     earlier = position.groups;

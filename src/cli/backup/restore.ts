@@ -5,6 +5,7 @@ import { stepsOf } from "../../backup/replay.ts";
 import { isProblem, TimberlineError } from "../../client/errors.ts";
 import type { Subscription, SubscriptionSettings } from "../../client/subscription.ts";
 import type { Timberline } from "../../client/timberline.ts";
+import { groupIdOf } from "../../log/slot.ts";
 import { isIncomplete } from "../../log/state.ts";
 import { matchesGlob } from "../../streams/subscriptions/glob.ts";
 import {
@@ -87,24 +88,35 @@ function summaryOf({ cluster, groups, subscriptions }: Contents, { targets }: Se
   const logs = targets.filter(({ log }) => !log.deleted);
   const records = logs.reduce((sum, { log }) => sum + Math.max(0, log.tail - log.state.earliest), 0);
   const incomplete = logs.filter(({ log }) => isIncomplete(log)).map(({ name }) => name);
-  const facts = { logs: logs.length, records, incomplete, subscriptions: [...subscriptions.keys()] };
+  const lost = groups
+    .filter(({ head }) => head.salvagedFrom === "nobody")
+    .map(({ head }) => groupIdOf(head.cluster));
+  const facts = {
+    logs: logs.length,
+    records,
+    incomplete,
+    ...(lost.length > 0 && { lost }),
+    subscriptions: [...subscriptions.keys()],
+  };
   return { cluster, ...momentOf(groups), ...facts };
 }
 
 type Summary = ReturnType<typeof summaryOf>;
 
-const restoredText = (name: string, { incomplete }: Summary): string =>
-  incomplete.length === 0 ? `${name} has it all.` : `${name} has all that the backup has.`;
+const restoredText = (name: string, { incomplete, lost }: Summary): string =>
+  incomplete.length === 0 && !lost ? `${name} has it all.` : `${name} has all that the backup has.`;
 
 /** The moment as of which a backup is restored. */
 const momentText = ({ index, time: last }: Moment, { groups }: Contents): string =>
   Number.isFinite(index) ? `index ${index}` : timeOf(groups, last);
 
-function textOf({ cluster, logs, records, incomplete }: Summary, moment: string): string {
+function textOf({ cluster, logs, records, incomplete, lost }: Summary, moment: string): string {
   const lines = [
     `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`,
     incomplete.length > 0 &&
       `These logs were not whole yet when the backup was made, and take no records: ${incomplete.join(", ")}. Delete them, and bring them back from the file that they came from.`,
+    lost &&
+      `The salvage lacks all logs of group ${lost.join(" and ")}. Restore them from your last backup, each with --log.`,
   ];
   return lines.filter(Boolean).join("\n");
 }

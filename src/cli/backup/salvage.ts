@@ -8,7 +8,12 @@ import { partsIn } from "./parts-in.ts";
 export async function reportOn(path: string) {
   const contents = await contentsOf(partsIn([path]), theEnd);
   const groups = contents.groups.map((group) => factsOf(group, contents));
-  return { facts: { salvaged: groups }, text: groups.flatMap(linesOf).join("\n") };
+  const lines = groups.flatMap(linesOf);
+  if (groups.every(({ from }) => from === "leader"))
+    lines.push(
+      `Every group of ${contents.cluster} has a leader, so none needed a salvage. Does CLUSTER still have the old name?`,
+    );
+  return { facts: { salvaged: groups }, text: lines.join("\n") };
 }
 
 export type Report = Awaited<ReturnType<typeof reportOn>>;

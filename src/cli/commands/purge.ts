@@ -18,7 +18,7 @@ export const purge = command({
     await confirmByName(name, confirm);
     await answer(await cluster.purge(name), ({ groups, nodes, volumes }) =>
       nodes + volumes === 0
-        ? `Nothing is left of a cluster ${name}.`
+        ? `Nothing was erased: there is no cluster ${name}, or it was purged before.`
         : `Erased ${name}: ${count(nodes, "node")} in ${count(groups.length, "group")}, and ${count(volumes, "volume")} of the archive.`,
     );
   },
