@@ -7,8 +7,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster } from "./local/cluster.ts";
-import { isLocalVariable, variableNames } from "./local/manifest.ts";
 import { bearer, crashNode, currentLeader, moveLeadership } from "./local/requests.ts";
+import { isLocalVariable, variableNames } from "./local/variables.ts";
 
 /** The options of a cluster for tests. */
 export interface StartOptions {

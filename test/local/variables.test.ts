@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { parse } from "smol-toml";
 import { expect, test } from "vitest";
-import { variableNames } from "../../src/local/manifest.ts";
+import { variableNames } from "../../src/local/variables.ts";
 import { optionsFrom, testKnobs } from "../../src/node/options.ts";
 
 const read = (path: string): string => readFileSync(path, "utf8");

@@ -4,6 +4,7 @@ import { Node } from "../../src/node/node.ts";
 import { bootstrapIdentity } from "../../src/raft/configuration.ts";
 import { Ballast } from "../../src/storage/database.ts";
 import { SqliteStorage } from "../../src/storage/sqlite.ts";
+import { updateNode } from "../../src/storage/sqlite-node.ts";
 import type { Answer, Request } from "../../src/transport/protocol.ts";
 import { begun } from "../storage/fixture.ts";
 import { NodeDatabase } from "../storage/node-database.ts";
@@ -86,7 +87,7 @@ it("ballast that finds no room leaves the other writes of its transaction alone"
   const ballast = new Ballast(database.sql, false);
   database.sql.exec("PRAGMA max_page_count = 60");
   database.transactionSync(() => {
-    database.sql.exec("UPDATE node SET current_term = 7");
+    updateNode(database.sql, { current_term: 7 });
     ballast.take(131_072);
   });
   expect(ballast.read()).toBeNull();

@@ -41,6 +41,7 @@ test("an unknown peer is probed at once", () => {
     heardAt: 500,
     isSilent: false,
     isAbsent: false,
+    fault: null,
   });
 });
 

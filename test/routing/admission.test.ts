@@ -6,8 +6,8 @@ const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "secret" };
 const admin = { Authorization: "Bearer admin" };
 const nested = "[".repeat(200_000);
 
-async function tenant(prefix: string, cluster = "main"): Promise<Record<string, string>> {
-  const token = new SignJWT({ actions: ["append"], prefix, cluster }).setProtectedHeader({ alg: "HS256" });
+async function tenant(prefix: string): Promise<Record<string, string>> {
+  const token = new SignJWT({ actions: ["append"], prefix }).setProtectedHeader({ alg: "HS256" });
   return { Authorization: `Bearer ${await token.sign(new TextEncoder().encode(vars.JWT_SECRET))}` };
 }
 
@@ -47,13 +47,6 @@ test("a tenant far beyond its share is refused, slowly, and no node hears of it"
   const answer = await api.append("a", record, await tenant("a"));
   expect(answer).toMatchObject(problem(429, "too-many-requests"));
   expect([answer.headers.get("Retry-After"), api.slept, ask.mock.calls]).toEqual(["1", [1_000], []]);
-});
-
-test("a token for another cluster does not use the share of the tenant with its prefix here", async () => {
-  const api = await afterLargeBody({});
-  const foreign = { ...(await tenant("b", "other")), "Content-Length": `${nested.length}` };
-  expect((await api.append("b", nested, foreign)).status).toBe(403);
-  expect([(await api.append("b", record, await tenant("b"))).status, api.slept]).toEqual([200, []]);
 });
 
 test.each([

@@ -94,7 +94,7 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
     const socket = await opened(path, headers);
     expect(socket).toMatchObject({
       group: "main~8",
-      opening: { face, cluster: "main", grant: { cluster: "main" }, position: { minIndex: index } },
+      opening: { face, cluster: "main", position: { minIndex: index } },
     });
     expect(socket?.opening).not.toHaveProperty("slot");
   });

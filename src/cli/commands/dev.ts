@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../http/auth/asks-for-token.ts";
-import { isLocalVariable, variableNames } from "../../local/manifest.ts";
+import { isLocalVariable, variableNames } from "../../local/variables.ts";
 import { argument, command, groupCount, name, option, whole } from "../command.ts";
 import { localData, targetOf } from "../connect.ts";
 import { misuse } from "../failure.ts";

@@ -26,7 +26,8 @@ describe("metrics", () => {
     const sample = /^timberline_node_[a-z_]+\{cluster="main",node="[123]",region="[a-z]+".*\} [0-9.]+$/;
     const comment =
       /^# (HELP timberline_node_[a-z_]+ .+|TYPE timberline_node_[a-z_]+ (gauge|counter|histogram))$/;
-    for (const line of lines.slice(0, -1)) expect(line).toMatch(line.startsWith("#") ? comment : sample);
+    expect(lines.at(-2)).toBe('timberline_replacements_total{cluster="main"} 0');
+    for (const line of lines.slice(0, -4)) expect(line).toMatch(line.startsWith("#") ? comment : sample);
   });
 
   test("have of a member that does not answer that it is down, and what the leader knows", async () => {

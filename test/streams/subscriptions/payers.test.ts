@@ -25,14 +25,15 @@ async function claimed(creator: string) {
   await send("PUT", "a/events/1", [1], "admin");
   const { json } = await send("POST", `${SUBSCRIPTION}/claim`, { worker: "w" }, tenantToken);
   const charge = vi.spyOn(Pace.prototype, "charge");
-  /** The status of a request, and the accounts that it is charged to beside the owner's. The Worker's accounts begin with the cluster. */
+  /** The status of a request, and the accounts that it is charged to beside the owner's. The Worker and the deliverer each have their own. */
   const paid = async (action: string, body: unknown, token: string) => {
     charge.mockClear();
     const { status } = await send("POST", `${SUBSCRIPTION}/${action}`, body, token);
-    return [
-      status,
-      ...new Set(charge.mock.calls.map(([tenant]) => tenant).filter((tenant) => tenant !== "")),
-    ];
+    const { calls, contexts } = charge.mock;
+    const accounts = [...new Set(contexts)].flatMap((pace) => [
+      ...new Set(calls.filter((_, at) => contexts[at] === pace).map(([tenant]) => tenant)),
+    ]);
+    return [status, ...accounts.filter((tenant) => tenant !== "")];
   };
   const end = (action: string) =>
     paid(action, { wake_id: json.wake_id, generation: json.generation }, json.token);
@@ -41,10 +42,10 @@ async function claimed(creator: string) {
 
 it("a tenant pays for its requests to a subscription that the admin has made, also with the token of a wake", async () => {
   const { paid, end } = await claimed("admin");
-  expect(await paid("claim", { worker: "w" }, tenantToken)).toEqual([409, "main a/", "a/"]);
-  expect(await paid("streams", { streams: ["a/more"] }, tenantToken)).toEqual([204, "main a/", "a/"]);
-  expect(await end("ack")).toEqual([200, "main a/", "a/"]);
-  expect(await end("release")).toEqual([204, "main a/", "a/"]);
+  expect(await paid("claim", { worker: "w" }, tenantToken)).toEqual([409, "a/", "a/"]);
+  expect(await paid("streams", { streams: ["a/more"] }, tenantToken)).toEqual([204, "a/", "a/"]);
+  expect(await end("ack")).toEqual([200, "a/", "a/"]);
+  expect(await end("release")).toEqual([204, "a/", "a/"]);
 });
 
 it("a tenant does not pay for the admin's requests to its subscription", async () => {
@@ -55,7 +56,7 @@ it("a tenant does not pay for the admin's requests to its subscription", async (
 it("an old token of a wake still works, and takes nothing from its tenant's share", async () => {
   const { harness, end } = await claimed(tenantToken);
   harness.now = Date.now() + 3_600_000;
-  const accounts = ["main a/\0old wakes", "a/\0old wakes"];
+  const accounts = ["a/\0old wakes", "a/\0old wakes"];
   expect(await end("release")).toEqual([204, ...accounts]);
   expect(await end("ack")).toEqual([409, ...accounts]);
 });
