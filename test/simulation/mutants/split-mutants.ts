@@ -30,7 +30,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/requests/serve-query.ts",
     original: "parts.splits.hasMoved(request, index)",
     fault: "false",
-    seed: 60,
+    seed: 130,
   },
   {
     name: "split: the rows are released once most new nodes are born",
@@ -44,7 +44,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/member.ts",
     original: "isMoved || this.#propose(entry)",
     fault: "this.#propose(entry)",
-    seed: 24,
+    seed: 30,
   },
   {
     name: "split: a fork's rows are filtered by the slot of its own name",
@@ -58,7 +58,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/node.ts",
     original: "this.#boot === null || this.#founding !== null",
     fault: "this.#boot === null",
-    seed: 13,
+    seed: 18,
   },
   {
     name: "split: a new node's snapshot mark is its last entry",
@@ -93,14 +93,14 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/requests/waiting.ts",
     original: "this.#parts.splits.changeIn(told, commitIndex)",
     fault: "false",
-    seed: 60,
+    seed: 80,
   },
   {
     name: "split: a plain log away from its name does not store its slot",
     file: "src/log/decide.ts",
     original: "slotToStore(command.name, home)",
     fault: "{}",
-    seed: 22,
+    seed: 35,
   },
   {
     name: "split: the step is written before all members hold the plan",

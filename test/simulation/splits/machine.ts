@@ -216,7 +216,15 @@ export class Machine implements Host {
         this.#checks.push(() => check(answer, readable));
         this.#leave(() => {
           this.#wire.oracle.left(this, answer);
-          give(answer, node);
+          try {
+            give(answer, node);
+          } catch (error) {
+            // The reply names the members, and that may read a row. As in the object, the reply is lost and the node notes the damage.
+            if (!isFault(error, "damaged")) throw error;
+            this.after(0, () => {
+              throw error;
+            });
+          }
         });
       });
     });

@@ -110,10 +110,13 @@ export class Oracle {
     return this.ledgers.findLast((ledger) => ledger.beganWith(slot)) as Ledger;
   }
 
-  #birth(machine: Machine, { replica }: Node, ledger: Ledger): void {
+  #birth(machine: Machine, node: Node, ledger: Ledger): void {
     const { name, status } = machine;
+    const { replica } = node;
     require(!this.#givenUp.has(name), "birth", () => `${name} is born, although it had given up`);
     this.#world.marks.count("reached: a node was born");
+    // It may find a damaged row in the step of its birth. Then it never serves a read.
+    if (replica === null && node.status()?.damage !== undefined) return;
     const index = replica?.readableIndex ?? null;
     // Messages that waited for the birth may have brought a part of a snapshot.
     if (index === null && (status?.lastIndex ?? 0) > ledger.bornAt) return;

@@ -106,7 +106,11 @@ export class Relay {
   }
 }
 
-function hasHalf({ disk }: Machine): boolean {
-  const { index = 0, readableIndex = 0 } = disk.storage.load()?.snapshot ?? {};
-  return index < readableIndex;
+function hasHalf(machine: Machine): boolean {
+  let hasIt = false;
+  machine.inspect(() => {
+    const { index = 0, readableIndex = 0 } = machine.disk.storage.load()?.snapshot ?? {};
+    hasIt = index < readableIndex;
+  });
+  return hasIt;
 }
