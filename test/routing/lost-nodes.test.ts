@@ -231,10 +231,12 @@ test("a split ends if only an added node knows that a lost new node was replaced
   nodes.fleet.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
   nodes.fleet.pass(1_000);
   for (const id of [1, 2]) await replace("8", id);
-  nodes.fleet.passes = () => true;
-  expect(nodes.stepAt("main/1")).toBe("founding");
+  // Its own group can't reach it. Otherwise the leader would leave a tombstone there, which names the members too.
+  nodes.fleet.passes = (from, to) => !(from.startsWith("main~8/") && to === "main~8/3");
   nodes.fleet.wipe("main~8/3");
   nodes.fleet.pass(3_000);
+  expect(nodes.stepAt("main/1")).toBe("founding");
+  await replace("8", 3);
   expect(nodes.fleet.node("main~8/4").configuration?.voters).toEqual([4, 5, 6]);
   expect(nodes.stepAt("main/1")).toBeUndefined();
 });
