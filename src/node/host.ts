@@ -28,8 +28,8 @@ export interface Host {
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /** As `forward`, for a node that is no peer. That node may hand the request on to its leader. */
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
-  /** Tells the witness of this node's group of a new node (decision 3). Nothing waits for that, and it may get lost. */
-  witness(id: NodeId): void;
+  /** Adds a new node to the bootstrap record of this node's group (decision 3). Nothing waits for that, and it may get lost. */
+  updateBootstrapRecord(id: NodeId): void;
   /**
    * Tells the deliverer of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is
    * called once: true if the deliverer will certainly look at them, false if that is not known.

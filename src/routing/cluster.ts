@@ -89,7 +89,7 @@ export function ownRegions(env: Env): readonly string[] {
 }
 
 /** How many groups the cluster gets at its bootstrap. Throws the problem `misconfigured`. */
-function groupsWished({ GROUPS = "" }: Env): number {
+function configuredGroups({ GROUPS = "" }: Env): number {
   const groups = groupCounts.find((count) => String(count) === (GROUPS.trim() || "1"));
   if (groups !== undefined) return groups;
   throw new Problem("misconfigured", `GROUPS is "${GROUPS}"; it must be one of ${groupCounts.join(", ")}.`);
@@ -109,6 +109,11 @@ export function ownCluster(env: Env): Cluster {
     last.groups !== groups ||
     last.jurisdiction !== jurisdiction
   )
-    last = { regions, groups, jurisdiction, cluster: clusterOf(name, ownRegions(env), groupsWished(env)) };
+    last = {
+      regions,
+      groups,
+      jurisdiction,
+      cluster: clusterOf(name, ownRegions(env), configuredGroups(env)),
+    };
   return last.cluster;
 }

@@ -76,7 +76,7 @@ export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promis
 }
 
 /** Erases the marks of a purged cluster. Throws `TransportError`. */
-export async function eraseMarks(env: NodesEnv, cluster: string): Promise<void> {
+export async function eraseJurisdictionRecords(env: NodesEnv, cluster: string): Promise<void> {
   if (inForce(env) !== "")
     await Promise.all(markers.map((id) => eraseNode(env.NODES, { cluster, id, region: "" })));
 }

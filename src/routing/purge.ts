@@ -1,10 +1,10 @@
 import { firstSlotOf, groupIdAt, groupNameAt, groupsMax, SLOTS } from "../log/slot.ts";
 import { archivePrefix, eraseNode } from "../transport/calls.ts";
-import { eraseDeliverer } from "../transport/deliverer.ts";
+import { eraseDispatcher } from "../transport/deliverer.ts";
 import type { NodeAddress } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { type Cluster, clusterOf, NODES_MAX, witnessOf } from "./cluster.ts";
-import { deliverersOf, eraseMarks, nodesOf } from "./jurisdiction.ts";
+import { deliverersOf, eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
 import type { Call } from "./world.ts";
 
 /** What one purge has erased. */
@@ -23,15 +23,15 @@ export interface Purged {
 export async function purgeCluster(call: Call, cluster: Cluster): Promise<Purged> {
   const { env } = call;
   // The deliverer refuses until the new name has reached it. Before that, it would bootstrap the erased cluster again.
-  await eraseDeliverer(deliverersOf(env), cluster);
+  await eraseDispatcher(deliverersOf(env), cluster);
   const erased = await new Eraser(call, cluster).eraseAll();
   // Only now no leader writes volumes any more.
   const volumes = env.ARCHIVE ? await empty(env.ARCHIVE, archivePrefix(nodesOf(env), cluster.name)) : 0;
-  await eraseMarks(env, cluster.name);
+  await eraseJurisdictionRecords(env, cluster.name);
   return { ...erased, volumes };
 }
 
-/** Erases the nodes and witnesses of all groups. The nodes may still be at work: a leader can add a member or split meanwhile. */
+/** Erases the nodes and bootstrap records of all groups. The nodes may still be at work: a leader can add a member or split meanwhile. */
 class Eraser {
   readonly #call: Call;
   readonly #cluster: Cluster;
@@ -67,34 +67,34 @@ class Eraser {
     return erasing;
   }
 
-  /** Erases the groups that have split off from a group, then its nodes, then its witness. */
+  /** Erases the groups that have split off from a group, then its nodes, then its bootstrap record. */
   async #eraseGroup(slot: number): Promise<void> {
     const { env, nodes } = this.#call;
     const group = clusterOf(groupNameAt(this.#cluster.name, slot), this.#cluster.regions);
-    const witness = witnessOf(group);
+    const recordAddress = witnessOf(group);
     const erase = (addresses: readonly NodeAddress[]) =>
       Promise.all(addresses.map((address) => eraseNode(nodesOf(env), address)));
-    const witnessed = await nodes.witness(witness, null);
+    const record = await nodes.witness(recordAddress, null);
     for (;;) {
-      const { found, lastId, plannedSlots } = await this.#find(group, witnessed?.lastId ?? 0);
+      const { found, lastId, plannedSlots } = await this.#find(group, record?.lastId ?? 0);
       if (lastId === 0) return;
       // A later purge must look this far too, although the nodes that lead there may be gone by then.
-      if (lastId > NODES_MAX) await nodes.witness(witness, { groups: 1, lastId });
+      if (lastId > NODES_MAX) await nodes.witness(recordAddress, { groups: 1, lastId });
       await Promise.all(plannedSlots.filter((at) => at > slot).map((at) => this.#once(at)));
       // A node whose identity is damaged looks empty, so no number is left out.
       await erase(addressesIn(group, 0, lastId));
       this.#erased.push(...found);
       if (found.length === 0) break;
     }
-    await erase([witness]);
+    await erase([recordAddress]);
   }
 
   /** The nodes that a group has now. It looks beyond the highest known number, because a node is set up before it is named. */
-  async #find(group: Cluster, witnessedId: number) {
+  async #find(group: Cluster, recordedId: number) {
     const slot = firstSlotOf(group.name);
     const found: NodeAddress[] = [];
     const plannedSlots: number[] = [];
-    let lastId = Math.max(witnessedId, this.#lastIds.get(slot) ?? 0);
+    let lastId = Math.max(recordedId, this.#lastIds.get(slot) ?? 0);
     const ask = async (address: NodeAddress): Promise<void> => {
       const status = await this.#call.nodes.status(address);
       if (status === null) return;

@@ -61,7 +61,7 @@ export class NewsLink {
 }
 
 /** Erases all that the deliverer of an earlier cluster holds. Throws `TransportError`. */
-export async function eraseDeliverer(
+export async function eraseDispatcher(
   deliverers: DurableObjectNamespace,
   cluster: DeliveredCluster,
 ): Promise<void> {

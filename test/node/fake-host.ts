@@ -27,7 +27,7 @@ export class FakeHost implements Host {
   readonly told: { readonly names: readonly string[] | null; readonly heard: (isHeard: boolean) => void }[] =
     [];
   /** The nodes that the witness was told of. */
-  readonly witnessed: NodeId[] = [];
+  readonly recordedIds: NodeId[] = [];
   /** What waits for the disk. */
   readonly syncs: (() => void)[] = [];
   /** When the alarm rings, ms; null when it is not set. */
@@ -56,8 +56,8 @@ export class FakeHost implements Host {
     this.forward(0, request, timeoutMs, answer);
   }
 
-  witness(id: NodeId): void {
-    this.witnessed.push(id);
+  updateBootstrapRecord(id: NodeId): void {
+    this.recordedIds.push(id);
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {

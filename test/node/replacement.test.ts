@@ -155,7 +155,7 @@ describe("the leader replaces, in the same region,", () => {
     fleet.wipe("main/3");
     untilVoters(fleet, "main/1", [1, 2, 4]);
     expect(configurationAt(fleet, "main/1")?.replacement).toMatchObject({ member: 3, fault: "storage-lost" });
-    expect(fleet.host("main/1").witnessed).toEqual([4]);
+    expect(fleet.host("main/1").recordedIds).toEqual([4]);
     expect(fleet.node("main/3").status()).toMatchObject({
       isRemoved: true,
       configuration: { voters: [1, 2, 4] },

@@ -45,7 +45,7 @@ class Metered {
         forward: nothing,
         ask: nothing,
         tell: nothing,
-        witness: nothing,
+        updateBootstrapRecord: nothing,
         wakeAt: nothing,
         trace: null,
       },

@@ -24,7 +24,7 @@ export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly 
  */
 export class BackupSource {
   /** Each query has a deadline of its own. */
-  protected readonly visit: () => Visit;
+  protected readonly context: () => Visit;
   protected queries = 0;
   /**
    * The backup must reach this index. An entry up to here may have trimmed archived records before they were read. Then the
@@ -32,8 +32,8 @@ export class BackupSource {
    */
   protected endMin = 0;
 
-  constructor(visit: () => Visit) {
-    this.visit = visit;
+  constructor(context: () => Visit) {
+    this.context = context;
   }
 
   /** The first page. It sees all that was acknowledged before. */
@@ -43,7 +43,7 @@ export class BackupSource {
 
   protected rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
     this.queries += 1;
-    return askGroup(this.visit(), { kind: "rows", after, ...partLimits }, consistency);
+    return askGroup(this.context(), { kind: "rows", after, ...partLimits }, consistency);
   }
 
   /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
@@ -52,7 +52,7 @@ export class BackupSource {
     first: RowsPage,
     head: Pick<Head, "since" | "salvagedFrom">,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    yield encodePart({ kind: "head", cluster: this.visit().cluster.name, ...head });
+    yield encodePart({ kind: "head", cluster: this.context().cluster.name, ...head });
     let reached = after;
     let page = first;
     for (;;) {
@@ -70,7 +70,7 @@ export class BackupSource {
 
   /** The parts after the last page. */
   protected async *ending({ index, result: { slots } }: RowsPage): AsyncGenerator<Part, void, undefined> {
-    yield { kind: "end", index, at: this.visit().api.world.now(), slots };
+    yield { kind: "end", index, at: this.context().api.world.now(), slots };
   }
 
   /**
@@ -102,7 +102,7 @@ export class BackupSource {
     for (let next = from; next < until; ) {
       this.queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: partLimits.bytesMax } as const;
-      const answer = await askGroup(this.visit(), query, notOlderThan(index));
+      const answer = await askGroup(this.context(), query, notOlderThan(index));
       const { result } = answer;
       this.endMin = Math.max(this.endMin, answer.index);
       if (result.entries.length > 0) yield { kind: "archived", entries: result.entries };

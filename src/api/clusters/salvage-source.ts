@@ -44,13 +44,13 @@ export class SalvageSource extends BackupSource {
       if (!(error instanceof Problem) || !["no-leader", "unreadable"].includes(error.kind)) throw error;
     }
     this.#isLed = false;
-    this.#survivors = await survivorsOf(this.visit());
+    this.#survivors = await survivorsOf(this.context());
     return super.firstAfter(after);
   }
 
   /** The slots that the group would have without any split of its own. */
   get #firstSlots(): Slots {
-    const { api, cluster } = this.visit();
+    const { api, cluster } = this.context();
     const { groups } = this.#survivor?.identity ?? api.roster.exact(cluster);
     return firstSlotsOf({ cluster: cluster.name, groups: groups ?? 1 });
   }
@@ -89,12 +89,12 @@ export class SalvageSource extends BackupSource {
   #changed(): Problem {
     return new Problem(
       "no-leader",
-      `The log of ${this.visit().cluster.name}/${this.#node} has changed. Ask again.`,
+      `The log of ${this.context().cluster.name}/${this.#node} has changed. Ask again.`,
     );
   }
 
   #ask<R extends SalvageRequest | SalvagePartRequest>(request: R, node = this.#node): Promise<DoneAnswer<R>> {
-    const { api, call, cluster } = this.visit();
+    const { api, call, cluster } = this.context();
     this.queries += 1;
     return api.router.toNode(call, cluster, node, request);
   }
@@ -140,14 +140,14 @@ export class SalvageSource extends BackupSource {
     const { splits } = await this.#ask({ kind: "salvage", after: index, bytesMax: 0, countMax: 1 });
     if (splits === null) throw this.#changed();
     return endOfSlots(
-      this.visit(),
+      this.context(),
       this.#firstSlots,
       splits.filter(({ at }) => at >= slots.until),
     );
   }
 
   #endWithoutLeader(): Promise<number> {
-    const at = this.visit();
+    const at = this.context();
     const voters = this.#survivor === null ? at.cluster.members : votersIn(this.#survivor.configuration);
     const possible = possibleSplits(voters.map(({ region }) => region));
     const splits = new Map([...possible, ...(this.#last?.splits ?? [])].map((split) => [split.at, split]));

@@ -22,7 +22,7 @@ export async function groupWith(at: Visit, id: string): Promise<Cluster> {
   return known ?? splitOff(api.roster.exact(cluster), { at: slot, regions: cluster.regions });
 }
 
-const surveyOf = (at: Visit): Promise<Survey> => at.api.router.survey(at.call, at.cluster, leftMs(at));
+const groupStatusOf = (at: Visit): Promise<Survey> => at.api.router.survey(at.call, at.cluster, leftMs(at));
 
 /** A node of a new group has a log of its own only once it is born. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
@@ -34,11 +34,11 @@ export interface Survivors {
 }
 
 /**
- * The survivors of the visit's group. Of equal logs, one that is not damaged comes first. Throws the problem `no-leader` if only a silent
+ * The survivors of the request's group. Of equal logs, one that is not damaged comes first. Throws the problem `no-leader` if only a silent
  * node may have a log, because silence is no loss.
  */
 export async function survivorsOf(at: Visit): Promise<Survivors> {
-  const { statuses, found } = await surveyOf(at);
+  const { statuses, found } = await groupStatusOf(at);
   const damage = (status: Status): number => Number(status.damage !== undefined);
   const nodes = statuses
     .filter(hasLog)
@@ -76,7 +76,7 @@ export async function endOfSlots(
   const released = Math.min(until, ...later.filter(({ isReleased }) => isReleased).map((split) => split.at));
   const bornAt = async (split: Candidate): Promise<number> => {
     const cluster = splitOff(at.cluster, split);
-    const { statuses, found } = await surveyOf({ ...at, cluster });
+    const { statuses, found } = await groupStatusOf({ ...at, cluster });
     if ([...found.values()].every((one) => one === "unreachable"))
       throw failureProblem("not-leader", cluster.name);
     return statuses.some(hasLog) ? split.at : until;

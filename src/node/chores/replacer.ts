@@ -24,8 +24,8 @@ export class Replacer {
   #attempts = 0;
   /** When the next attempt may begin, on the clock of consensus. */
   #dueAt = Number.NEGATIVE_INFINITY;
-  /** Whether this leader has seen a replacement in flight, and has not left signs since. */
-  #owesSigns = false;
+  /** Whether this leader has seen a replacement in flight, and has not left tombstones since. */
+  #owesTombstones = false;
 
   constructor(parts: ReplacerParts) {
     this.#parts = parts;
@@ -40,9 +40,9 @@ export class Replacer {
       // Such a learner never catches up, and its change would block all others.
       this.#change({ add: [], remove: learners, expectedIndex: configurationIndex });
     } else if (learners.length > 0 || isJoint(configuration)) {
-      this.#owesSigns ||= replacement !== undefined;
+      this.#owesTombstones ||= replacement !== undefined;
     } else {
-      if (this.#owesSigns) this.#leaveSigns();
+      if (this.#owesTombstones) this.#leaveTombstones();
       if (this.#due() !== null && this.#parts.now() >= this.#dueAt) this.#attempt(configuration.nextId);
     }
   }
@@ -74,19 +74,19 @@ export class Replacer {
     this.#join(this.#identityOf(id, region), isWanted, (isJoined) => {
       // An abandoned change has left a node with this number in another region.
       if (!isJoined) return this.#setUp(id + 1);
-      host.witness(id);
+      host.updateBootstrapRecord(id);
       console.error(`node ${due.member} of ${identity.cluster} says "${due.fault}": node ${id} replaces it`);
       const count = (configuration.replacement?.count ?? 0) + 1;
       const replacement = { ...due, by: id, timestamp: host.now(), count };
       this.#change({ add: [{ id, region }], remove: [due.member], expectedIndex, replacement });
-      this.#owesSigns = true;
+      this.#owesTombstones = true;
     });
   }
 
   /** A new Worker knows only the first nodes. Those that were replaced and are empty must name the members: see `leaveSigns`. */
-  #leaveSigns(): void {
+  #leaveTombstones(): void {
     const { raft, identity } = this.#parts;
-    this.#owesSigns = false;
+    this.#owesTombstones = false;
     for (const [at, region] of identity.regions.entries())
       if (!isMember(raft.state.configuration, at + 1))
         this.#join(this.#identityOf(at + 1, region), () => true);

@@ -126,11 +126,13 @@ export class ObjectHost implements Host {
     );
   }
 
-  witness(lastId: NodeId): void {
+  updateBootstrapRecord(lastId: NodeId): void {
     const { nodes, counters, node } = this.#parts;
-    const news = { groups: node().identity?.groups ?? 1, lastId };
-    // Only the witness of a group that was split off may be new. It then starts near this node.
-    counters.until(askWitness(nodes, { cluster: this.#cluster(), id: 0, region: "" }, news)).catch(() => {});
+    const record = { groups: node().identity?.groups ?? 1, lastId };
+    // Only the bootstrap record of a group that was split off may be new. It then starts near this node.
+    counters
+      .until(askWitness(nodes, { cluster: this.#cluster(), id: 0, region: "" }, record))
+      .catch(() => {});
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {

@@ -228,7 +228,7 @@ export class Machine implements Host {
   }
 
   /** The simulated witness misses all changes of members. */
-  witness(): void {}
+  updateBootstrapRecord(): void {}
 
   /** There are no subscriptions here. */
   tell(names: readonly string[] | null): void {
