@@ -140,6 +140,8 @@ export class Node {
       else if (this.#founding?.state === "pulling") reply([]);
       else reply(faultyAnswers(messages, this.#damaged === null ? "storage-lost" : "damaged"));
     };
+    // An old instance may be empty while the new one is a sound member.
+    if (this.#boot === null) this.#host.storage.assertCurrent();
     this.start();
     if (this.#founding === null) deliver();
     else this.#founding.wait(this.#options.electionTimeoutMs / 2, deliver);
@@ -158,12 +160,11 @@ export class Node {
     request: Request,
     timeoutMs: number,
     mayHandOn: boolean,
-    answer: (answer: Answer) => void,
+    give: (answer: Answer) => void,
   ): () => void {
-    if (request.kind === "query" && request.query.kind === "pull" && this.#member !== null) {
-      const voters = votersIn(this.#member.raft.state.configuration);
-      return serveIn(this.#member, request, timeoutMs, mayHandOn, (given) => answer({ ...given, voters }));
-    }
+    // A damaged node names the voters too: it may be the last source that a new node knows.
+    const known = request.kind === "query" && request.query.kind === "pull" ? this.configuration : null;
+    const answer = known === null ? give : (given: Answer) => give({ ...given, voters: votersIn(known) });
     if (request.kind === "salvage") answer(salvageRows(this.#host.storage, request));
     else if (request.kind === "salvage-part") salvagePart(this.#host, request, answer);
     else if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
@@ -197,6 +198,7 @@ export class Node {
       answer({ kind: "found", state, upTo, ...born });
     };
     const isWiped = this.#boot === null && request.isSplit;
+    if (isWiped) this.#host.storage.assertCurrent();
     // Signs and added members have another identity than the one in the call. They name the members too.
     if (isWiped || (this.#member === null && !this.prepare(request.identity)))
       answer({ kind: "found", state: "absent", upTo: 0 });

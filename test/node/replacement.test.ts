@@ -283,3 +283,22 @@ it("a late call does not set up a member again that has lost its storage, becaus
     expect(fleet.ask("main/4", request)).toMatchObject({ isJoined: false });
   expect([fleet.node("main/4").identity, damageAt(fleet, "main/4")]).toEqual([null, undefined]);
 });
+
+it("an old instance of an object does not say that the storage is lost, because the new one may be a member", () => {
+  const host = filled().host("main/4");
+  host.storage.assertCurrent = () => {
+    throw new Error("superseded");
+  };
+  const reply = vi.fn();
+  expect(() => host.node.receive([], reply)).toThrow("superseded");
+  expect(reply).not.toHaveBeenCalled();
+});
+
+it("a damaged node names the voters to a new node, whose other sources may all be gone", () => {
+  const fleet = filled();
+  grow(fleet, "main/1", [4]);
+  fleet.damage("main/2", wrongBatch);
+  fleet.ask("main/2", records);
+  const pull = asking({ kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 9_000 }, "local");
+  expect(fleet.ask("main/2", pull).voters?.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
+});
