@@ -50,7 +50,7 @@ class WatchedStorage extends SqliteStorage {
   }
 
   override prepare(identity: Identity): void {
-    insertNode(this.sql, identity);
+    this.transaction(() => insertNode(this.sql, identity));
   }
 
   override write(write: Write): void {

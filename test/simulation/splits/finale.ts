@@ -137,7 +137,7 @@ export class Finale {
 function scrub(machine: Machine): void {
   const all = Number.MAX_SAFE_INTEGER;
   machine.step((node) => {
-    if (node.status()?.phase !== "started" || node.status()?.damage) return;
+    if (node.status() === null || node.status()?.damage) return;
     machine.storage.load();
     machine.storage.check(toIndex(0), toIndex(all), all, all);
   });

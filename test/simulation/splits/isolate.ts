@@ -91,8 +91,7 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
   };
   return {
     ...{ prepare: never, start: never, socket: never, abort: never },
-    // This witness has missed all changes of members, so the Worker must find them without its help.
-    witness: async () => ({ groups: world.plan.groups, lastId: 1 }),
+    witness: async ({ cluster }) => ({ groups: world.plan.groups, lastId: recordedId(network, cluster) }),
     status: async ({ cluster, id }) =>
       network.machines.find((one) => one.group === cluster && one.id === id)?.status ?? null,
     async ask(address, request, terms) {
@@ -105,4 +104,14 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
       return { ...reply, answer: answerTo(request, reply.answer) };
     },
   };
+}
+
+/**
+ * The last node that a group's bootstrap record names. The record misses all changes, so the Worker must find the members without its help.
+ * It is up to date only while a member is lost: that member may have been the last one that leads to the others.
+ */
+function recordedId(network: Network, group: string): number {
+  const configuration = network.oracle.ledgers.find((one) => one.group === group)?.configuration;
+  const hasLost = configuration?.voters.some((id) => network.machine(group, id).hasDecayed);
+  return configuration && hasLost ? configuration.nextId - 1 : 1;
 }

@@ -252,7 +252,7 @@ export class Machine implements Host {
     this.#call(to, request, timeoutMs, true, answer);
   }
 
-  /** The simulated witness misses all changes of members. */
+  /** See `recordedId` in `isolate.ts`. */
   updateBootstrapRecord(): void {}
 
   /** There are no subscriptions here. */
