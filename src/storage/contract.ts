@@ -46,7 +46,10 @@ export interface Storage extends LogReader {
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index;
   /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
   placeOf(index: Index): RowPlace | null;
-  /** The last entry in (after, upTo] that trimmed or ended a log; null: there is none. */
+  /**
+   * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or ended a log, or with it
+   * enough states and documents are replaced.
+   */
   lastFreeing(after: Index, upTo: Index): Index | null;
   /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
   deadBytes(upTo: Index): number;

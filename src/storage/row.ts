@@ -8,6 +8,9 @@ import { StorageError } from "./contract.ts";
 /** `ENTRY_BYTES_MAX` bounds a batch. This bounds the rest of an entry, with a log's state at its limits. */
 const framingBytesMax = 20_000;
 
+/** About the size of a row without the data of its entry, but with its index entries, bytes. */
+export const ROW_BYTES = 300;
+
 /** Null for a no-op or a configuration, which belong to no log. Throws `CodecError` for data that no encoder wrote. */
 export const toLogEntry = ({ kind, data }: Entry): LogEntry | null =>
   kind === "command" ? decodeLogEntry(data) : null;

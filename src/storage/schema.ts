@@ -43,7 +43,9 @@ const node = `
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if a life begins, changes or ends, `key` if a document changes.
  * - `until` is set for a volume of the archive: the record up to which it reaches.
- * - `frees` is 1 if records may be dead after a row, else null.
+ * - `frees` is 1 if a row calls for compaction, else null: records may be dead after it, or `obsolete` has reached its threshold.
+ * - `obsolete` is a running total: about how many bytes of states and documents were replaced since the last row that frees.
+ *   It is in the rows, so it outlasts a restart without a write of its own. Plain appends don't have it.
  * - `removes` is 1 if the row removes a document, else null. Such rows stay, so `entries_by_key` keeps them apart,
  *   and lists skip them.
  * - `checksum` is that of the entry. `header_checksum` covers all columns but `data`.
@@ -70,6 +72,7 @@ const entries = `
     until INTEGER,
     swept INTEGER,
     frees INTEGER,
+    obsolete INTEGER,
     removes INTEGER,
     checksum INTEGER NOT NULL,
     header_checksum INTEGER NOT NULL,

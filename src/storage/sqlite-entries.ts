@@ -5,7 +5,8 @@ import { isIntact } from "../raft/messages.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import { damagedRow } from "./contract.ts";
 import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts";
-import { type RowKind, traitsOf } from "./row.ts";
+import { PLAIN, ROW_BYTES, type RowKind, traitsOf } from "./row.ts";
+import { lastRowOfDocument } from "./schema.ts";
 import {
   type Columns,
   hasIntactHeader,
@@ -21,8 +22,33 @@ export const entryColumns = `${headerColumns}, data`;
 /** `logged` is what `toLogEntry` gives for the entry. */
 export function insertEntry(sql: Sql, entry: Entry, logged: LogEntry | null): void {
   const { index: idx, term, kind, checksum, data } = entry;
-  const columns = logged === null ? { kind: kind as RowKind } : columnsOf(sql, logged, idx);
-  insertRow(sql, Object.assign(columns, { idx, term, checksum }), data);
+  const columns: Columns = logged === null ? { kind: kind as RowKind } : columnsOf(sql, logged, idx);
+  Object.assign(columns, { idx, term, checksum });
+  if (columns.kind !== PLAIN && columns.frees !== 1) Object.assign(columns, countObsolete(sql, columns));
+  insertRow(sql, columns, data);
+}
+
+/**
+ * Replaced states and documents call for compaction once they take this many bytes. Not each of them does, because a compaction costs
+ * writes, and drops the tail that slow followers need.
+ */
+const obsoleteBytesMax = 262_144;
+
+/** Continues the running total `obsolete` in a new row. Its reads are not checked: a wrong total only moves the next compaction. */
+function countObsolete(sql: Sql, row: Columns): Columns {
+  const last = `SELECT obsolete FROM entries WHERE kind <> '${PLAIN}' ORDER BY idx DESC LIMIT 1`;
+  const obsolete = (firstValue<number>(sql, last) ?? 0) + replacedBytes(sql, row);
+  return obsolete < obsoleteBytesMax ? { obsolete } : { frees: 1 };
+}
+
+/** About how many bytes a new row replaces. A name, a key or a state is in the data, and again in a column and its indexes. */
+function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = null, state }: Columns): number {
+  // States are small, so the size of the new one stands for that of the old one.
+  if (kind === "alter") return ROW_BYTES + 4 * (name?.length ?? 0) + 2 * (state?.byteLength ?? 0);
+  if (key === null) return 0;
+  const query = `
+    SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
+  return firstValue<number>(sql, query, log, key, idx) ?? 0;
 }
 
 /** The columns that repeat values of the entry's data, so that logs can be found by them. */

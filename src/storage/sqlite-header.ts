@@ -30,6 +30,7 @@ export interface Header {
   readonly until: Seq | null;
   readonly swept: number | null;
   readonly frees: 1 | null;
+  readonly obsolete: number | null;
   readonly removes: 1 | null;
   readonly state: ArrayBuffer | Uint8Array | null;
 }
@@ -40,7 +41,8 @@ export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 /** The columns of a `Header` but `state`, which is a blob. */
 const scalars = [
   ...["idx", "term", "kind", "checksum", "log", "start", "count", "bytes", "timestamp", "name", "key"],
-  ...["producer", "producer_epoch", "producer_seq", "source", "until", "swept", "frees", "removes"],
+  ...["producer", "producer_epoch", "producer_seq", "source", "until", "swept"],
+  ...["frees", "obsolete", "removes"],
 ] as readonly Exclude<keyof Header, "state">[];
 
 /** The columns that `toHeader` needs, in its order. */

@@ -6,12 +6,12 @@ import type { Splits } from "../groups/splits.ts";
 import type { NodeParts } from "../host.ts";
 import type { NodeOptions } from "../options.ts";
 
-/** How often a node checks for trimmed or deleted records, ms. */
+/** How often a node checks for entries that call for compaction, ms. */
 const lookEveryMs = 10_000;
 
 /**
  * Compacts a node's log, independently of other nodes, and removes some dead rows in each cycle. It keeps a bounded tail of
- * entries for slow followers, unless that tail has trimmed or deleted records.
+ * entries for slow followers, unless that tail has trimmed or deleted records, or has replaced many bytes of states and documents.
  */
 export class Compaction {
   readonly #raft: Raft;
@@ -39,7 +39,7 @@ export class Compaction {
   }
 
   /**
-   * Checks for dead records, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
+   * Checks for dead rows, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
    * is almost full, so no tail is kept for slow followers.
    */
   look(now: number, atOnce: boolean, isShort: boolean): void {
@@ -55,7 +55,7 @@ export class Compaction {
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
   }
 
-  /** Whether the last entry of the log made records dead. They can be removed only after another entry is appended. */
+  /** Whether the last entry of the log made rows dead. They can be removed only after another entry is appended. */
   get lacksEntry(): boolean {
     return this.#freeing === this.#raft.state.lastIndex;
   }
@@ -70,7 +70,7 @@ export class Compaction {
   }
 
   /**
-   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made records dead. Also, a tail
+   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows dead. Also, a tail
    * that has grown to twice its limit, in entries or in bytes, is cut back to the limit. One committed entry always stays,
    * however large, because a restarted node learns from it what is committed. Until a split is released, its new
    * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
@@ -114,7 +114,7 @@ const parts = 8;
 
 /**
  * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has written.
- * Earlier entries are bounded by their number alone.
+ * That is enough to bound the garbage between two checks: the first check of an instance finds all earlier garbage in the rows.
  */
 export class Tail {
   readonly #partBytes: number;

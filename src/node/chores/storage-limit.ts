@@ -8,6 +8,7 @@ import type { Persist } from "../../raft/ready.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Storage } from "../../storage/contract.ts";
 import type { Ballast } from "../../storage/database.ts";
+import { ROW_BYTES } from "../../storage/row.ts";
 import type { Notes } from "./notes.ts";
 
 /** The reserve's share of the storage. */
@@ -144,9 +145,6 @@ function isGrowth(entry: LogEntry, logs: LogView): boolean {
   return entry.kind === "create" || batchOf(entry) !== null;
 }
 
-/** The size of a row without the data of its entry, but with its index entries, bytes. */
-const rowBytes = 300;
-
 /** The size of this node's storage. Reading it costs an SQL statement, so it is estimated between two reads. */
 class Gauge {
   readonly #storage: Pick<Storage, "size">;
@@ -169,8 +167,8 @@ class Gauge {
   /** Called with each write. */
   written({ truncateFrom, snapshot, append }: Persist): void {
     if (truncateFrom !== null) this.#hasShrunk = true;
-    for (const { data } of append) this.#writtenBytes += data.byteLength + rowBytes;
-    for (const { data } of snapshot?.rows ?? []) this.#writtenBytes += data.byteLength + rowBytes;
+    for (const { data } of append) this.#writtenBytes += data.byteLength + ROW_BYTES;
+    for (const { data } of snapshot?.rows ?? []) this.#writtenBytes += data.byteLength + ROW_BYTES;
   }
 
   /** Called when rows may have been removed. */

@@ -1,0 +1,86 @@
+import { expect, it } from "vitest";
+import { APP_SNAPSHOT_KEY } from "../../src/log/documents.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
+import { Node } from "../../src/node/node.ts";
+import { optionsFrom } from "../../src/node/options.ts";
+import { appendTo, snapshotOf } from "../storage/fixture.ts";
+import { Leader, options as leaderOptions } from "./leader.ts";
+
+const { tailEntries, tailBytes, uncommittedBytesMax, deadRowsMax } = optionsFrom({});
+const options = { ...leaderOptions, tailEntries, tailBytes, uncommittedBytesMax, deadRowsMax };
+
+/** A node with the tail of a deployed one, and a log of 1,000 records. */
+class Restarting extends Leader {
+  constructor() {
+    super([1], null, options);
+    for (const name of ["a", SUBSCRIPTIONS_LOG]) this.send(createCommand(name));
+    this.send(appendTo("a", { count: 1_000 }));
+  }
+
+  send(command: Command): void {
+    const before = this.node.status()?.lastIndex ?? 0;
+    this.run({ kind: "command", command });
+    expect(this.node.status()?.lastIndex).toBeGreaterThan(before);
+  }
+
+  /** Restarts the node, and returns its size once it has collected its garbage, bytes. */
+  restart(): number {
+    this.node = new Node(this.host, options);
+    for (let alarms = 0; alarms < 6; alarms += 1) {
+      this.ring(10_000);
+      this.host.flush();
+    }
+    return this.host.storage.size();
+  }
+}
+
+/** Twice the threshold of a compaction, because SQLite's pages can be half empty. */
+const slackBytes = 524_288;
+
+const long = (round: number): string => `${round}`.padStart(255, "0");
+
+const document = (name: string, key: string, value: Uint8Array | null): Command => ({
+  ...{ kind: "document", name, key, value },
+  expectedVersion: null,
+});
+
+const replacements: Readonly<Record<string, (round: number) => Command>> = {
+  "a large snapshot": (round) => snapshotOf("a", round, "x".repeat(100_000)),
+  "a small snapshot": (round) => snapshotOf("a", round, "x".repeat(1_500)),
+  "a consumer": (position) => ({
+    ...{ kind: "consumer", name: "a", consumer: long(0), position },
+    ...{ expectedVersion: null, holder: long(0), leaseMs: 1_000 },
+  }),
+  "the state of a log": (round) => {
+    const settings = { ...plainSettings, retention: { ...keepAll, records: 1_000 + round } };
+    const fence = { kind: "fence", name: "a", token: long(round) } as const;
+    return round % 2 === 0 ? fence : createCommand("a", { existing: "set", settings });
+  },
+  "a subscription": () => document(SUBSCRIPTIONS_LOG, `${SUBSCRIPTION_PREFIX}s`, new Uint8Array(2_000)),
+};
+
+it.each(Object.entries(replacements))(
+  "%s that is replaced 1,000 times takes about the room of one, also across restarts",
+  (_, commandOf) => {
+    const node = new Restarting();
+    node.send(commandOf(1));
+    const first = node.restart();
+    for (let round = 2; round <= 1_000; round += 1) {
+      node.send(commandOf(round));
+      if (round % 50 === 0) expect(node.restart() - first).toBeLessThan(slackBytes);
+    }
+  },
+);
+
+it.each([
+  ["deleted", document("a", APP_SNAPSHOT_KEY, null)],
+  ["replaced by a small one", snapshotOf("a", 2, "x")],
+])("a large snapshot that is %s gives its room back, although nothing else is written", (_, command) => {
+  const node = new Restarting();
+  node.send(snapshotOf("a", 1, "x".repeat(900_000)));
+  const before = node.restart();
+  node.send(command);
+  expect(before - node.restart()).toBeGreaterThan(880_000);
+});
