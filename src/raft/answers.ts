@@ -71,7 +71,9 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
     return;
   }
   const meeting = lastIndexWithTermAtMost(state, hint, message.hintTerm);
-  probeFrom(progress, toIndex(Math.max(afterMatch, meeting + 1)), false);
+  const next = toIndex(Math.max(afterMatch, meeting + 1));
+  // The same probe waits for the heartbeat. Sent at once, it could be rejected again without end.
+  if (next < progress.nextIndex) probeFrom(progress, next, false);
 }
 
 /** The peer takes no part any more. Its entries in flight count as lost, so the group stays awake until the peer is replaced. */

@@ -125,6 +125,19 @@ describe("stale rejections are harmless", () => {
     expect(cluster.pool).toEqual([]);
   });
 
+  test("of a probe that can't go further back: the next one waits for the heartbeat", () => {
+    const cluster = new Cluster({ size: 3 });
+    const leader = cluster.elect(1);
+    leader.propose(...texts(3));
+    leader.step(between(2, 1).in(1).rejected(4, 1, 1));
+    expect(leader.progressOf(2)).toMatchObject({ mode: "probe", matchIndex: 1, nextIndex: 2 });
+    cluster.loseAll();
+    leader.step(between(2, 1).in(1).rejected(1, 0, 0));
+    expect(cluster.pool).toEqual([]);
+    cluster.heartbeat();
+    expect(leader.progressOf(2)).toMatchObject({ mode: "replicate", matchIndex: 4 });
+  });
+
   test("of a peer that is probed at another index by now", () => {
     const cluster = new Cluster({ size: 3, logs: { 1: [1, 1, 1], 2: [1], 3: [1, 1, 1] } });
     const leader = cluster.win(1, [3]);
