@@ -187,3 +187,31 @@ describe("records", () => {
     });
   });
 });
+
+describe.each([null, ""])("a model that fills in %j", (blank) => {
+  test("for each optional argument of each tool gets what it gets without them", async () => {
+    const given = { log: "other", records: [{ data: "a" }], idempotency_key: "k" };
+    await call("append_records", given);
+    // So that no tool waits.
+    await api.send("POST", "/v1/logs/other/close", { headers: admin });
+    const { tools } = (await api.sendJson("POST", "/mcp", rpc("tools/list"), admin)).json.result;
+    for (const { name, inputSchema } of tools) {
+      const needed = Object.entries(given).filter(([key]) => inputSchema.required?.includes(key));
+      const blanks = Object.keys(inputSchema.properties).map((key) => [key, blank]);
+      const without = await call(name, Object.fromEntries(needed));
+      expect(await call(name, Object.fromEntries([...blanks, ...needed]))).toEqual({
+        ...without,
+        isError: false,
+      });
+    }
+  });
+
+  test("for the unused members of a record appends its value, and an empty value is still a value", async () => {
+    const blanks = { data: blank, json: blank, base64: blank, headers: blank };
+    const values = [{ data: "a" }, { json: { b: null } }, { base64: "/w==" }];
+    const empty = [{ data: "" }, { json: null }, { json: "" }];
+    const records = [...values.map((value) => ({ ...blanks, ...value })), ...empty];
+    await call("append_records", { log: "other", records, idempotency_key: "k" });
+    expect((await call("read_log", { log: "other" })).records).toMatchObject([...values, ...empty]);
+  });
+});
