@@ -118,7 +118,7 @@ function localUrl(): string {
 }
 
 /** The nearest folder with a package.json, or else the working directory. */
-function projectFolder(): string {
+export function projectFolder(): string {
   let folder = process.cwd();
   while (!existsSync(join(folder, "package.json")))
     if (dirname(folder) === folder) return process.cwd();

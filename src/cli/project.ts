@@ -2,6 +2,7 @@ import { execSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { readJson } from "../local/data-lock.ts";
 import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
 
 const ROOT = resolve(fileURLToPath(new URL("../..", import.meta.url)));
@@ -29,6 +30,19 @@ export function makeProject(directory: string): void {
   mkdirSync(directory, { recursive: true });
   for (const { path, text } of files) writeFileSync(path, text, { flag: "wx" });
   if (isPacked) pack(directory);
+}
+
+/** The command with which a project runs a Worker of its own that contains the cluster; null: it has none. */
+export function ownDevCommand(directory: string): string | null {
+  const hasNodes = ["toml", "json", "jsonc"]
+    .map((ending) => join(directory, `wrangler.${ending}`))
+    .some((file) => existsSync(file) && readFileSync(file, "utf8").includes("TimberlineNode"));
+  if (!hasNodes) return null;
+  const { scripts = {} } =
+    readJson<{ scripts?: Record<string, string> }>(join(directory, "package.json")) ?? {};
+  const name = Object.keys(scripts).find((one) => scripts[one]?.includes("wrangler dev"));
+  if (name === undefined) return null;
+  return name === "start" ? "npm start" : `npm run ${name}`;
 }
 
 /** Replaces each `{{name}}` with its value. Values are escaped, because they may stand inside a JSON string. */

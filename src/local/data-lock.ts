@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 
@@ -34,6 +34,8 @@ export interface DataDirectory {
  */
 export function lockDataDirectory(directory: string, wanted: number | null, wantedGroups = 1): DataDirectory {
   makeDirectory(directory);
+  // The directory will hold records and the admin token. If it has other files, git must go on seeing them.
+  if (readdirSync(directory).length === 0) writeFileSync(join(directory, ".gitignore"), "*\n");
   const file = join(directory, "cluster.json");
   const manifest = readJson<Manifest>(file);
   const lock = takeFileLock(join(directory, "lock"));

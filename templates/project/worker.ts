@@ -1,2 +1,2 @@
-/** The API, its cache, and the Durable Objects that hold the logs. README.md shows how to add routes of your own. */
+/** The API, its cache, and the Durable Objects for logs and subscriptions. README.md shows how to add routes of your own. */
 export { default, TimberlineCache, TimberlineDeliverer, TimberlineNode } from "timberline";

@@ -2,10 +2,10 @@ import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../http/auth/asks-for-token.ts";
 import { isLocalVariable, variableNames } from "../../local/variables.ts";
 import { argument, command, groupCount, name, option, whole } from "../command.ts";
-import { localData, targetOf } from "../connect.ts";
-import { misuse } from "../failure.ts";
+import { localData, projectFolder, targetOf } from "../connect.ts";
+import { Failure, misuse } from "../failure.ts";
 import { answer, quoted, say } from "../output.ts";
-import { makeProject } from "../project.ts";
+import { makeProject, ownDevCommand } from "../project.ts";
 
 type Vars = Readonly<Record<string, string>>;
 
@@ -36,6 +36,11 @@ export const dev = command({
     ),
   },
   async run({ port = null, data, nodes, groups, auth = false, vars: given = {} }) {
+    const own = data === localData ? ownDevCommand(projectFolder()) : null;
+    if (own !== null)
+      throw new Failure(
+        `This project's Worker contains its cluster: start it with \`${own}\`. For a second cluster, with other logs and without your routes, add --data with a new directory.`,
+      );
     const vars: Vars = { ...given, ...(groups && { GROUPS: String(groups) }) };
     if (auth && vars.ADMIN_TOKEN !== undefined)
       throw misuse("--auth creates an ADMIN_TOKEN: use only one of the two.");
