@@ -26,7 +26,8 @@ export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
   readonly origins?: readonly string[] | "*";
   /**
    * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401.
-   * This function replaces the tokens. It gets the request as it came, but without cookies if a page of another origin sent it.
+   * This function replaces signed tokens. `ADMIN_TOKEN` still works, and its requests do not come here.
+   * It gets the request as it came, but without cookies if a page of another origin sent it.
    * It must not read the body. If it throws, nothing happens, and the answer is 500.
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;

@@ -22,6 +22,12 @@ export type SubscriptionSettings = {
   readonly lease?: Duration;
   /** A note for people. @default none */
   readonly description?: string;
+  /**
+   * Where a webhook reaches the API, such as `https://my-site.example/log`. A Worker's own `client` and a client over a service
+   * binding must give it. It needs a token for all logs, and counts only when the subscription is created.
+   * @default the address of this client
+   */
+  readonly apiUrl?: string;
 } & ({ readonly webhook: string } | { readonly wakeLog: string });
 
 /** A subscription, and how far its logs are done. */
@@ -91,7 +97,7 @@ export class Subscription {
     const { pattern, logs, from, lease, description } = settings;
     const target =
       "webhook" in settings
-        ? { type: "webhook", webhook: { url: settings.webhook } }
+        ? { type: "webhook", webhook: { url: settings.webhook }, api_url: settings.apiUrl }
         : { type: "pull-wake", wake_stream: settings.wakeLog };
     const lease_ttl_ms = lease === undefined ? undefined : toMs(lease);
     const acks = from && Object.entries(from).map(([stream, seq]) => ({ stream, offset: offsetOf(seq) }));

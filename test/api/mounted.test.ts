@@ -115,8 +115,19 @@ describe("with a login of the site", () => {
     expect((await get("u/ann/a", as("ann"))).status).toBe(200);
     expect((await get("u/bob/a", as("ann"))).status).toBe(403);
     expect((await get("u/ann/a", {})).status).toBe(401);
-    // The tokens of the variables no longer count.
-    expect((await get("u/ann/a", { Authorization: "Bearer t" })).status).toBe(401);
+  });
+
+  test("the operator keeps the admin token, even while the login fails, and a refusal says so", async () => {
+    const broken = site({}, { authorize: () => Promise.reject(new Error("the database is down")) });
+    const put = (api: Harness, token: string) =>
+      api.send("PUT", "/log/v1/logs/a", { headers: { Authorization: `Bearer ${token}` } });
+    expect((await put(broken, "t")).status).toBe(201);
+    expect(await put(site({}), "other")).toMatchObject({
+      status: 401,
+      json: { detail: expect.stringMatching(/`authorize`.*ADMIN_TOKEN/) },
+    });
+    const inQuery = await site({}).request("GET", "/log/v1/sessions?access_token=t", { headers: upgrade });
+    expect(inQuery.status).toBe(403);
   });
 
   test("a session, a tail and a subscription are for that caller too", async () => {
@@ -206,4 +217,19 @@ test("a Worker may have another copy of Hono than the package", async () => {
   const app = new other.Hono().route("/a/:site", mounted(inner, {}));
   const answer = await app.request("/a/b/v1/logs");
   expect(await answer.json()).toEqual({ prefix: "/a/b", path: "/v1/logs" });
+});
+
+test.each([
+  ["", "https://site.example/log/", 201],
+  ["", "https://site.example/log?a", 400],
+  ["", "site.example", 400],
+  ["", "ftp://site.example", 400],
+  ["a/", "https://site.example/log", 403],
+])("a subscription of the prefix %j with the api_url %s gets %i", async (prefix, api_url, status) => {
+  const { harness, deliverers } = withDeliverers({});
+  const site = harness.within("/", { authorize: () => ({ actions: ["read", "admin"], prefix }) });
+  const hook = { type: "webhook", pattern: "a/*", webhook: { url: "https://worker.example/hooks" }, api_url };
+  expect((await site.sendJson("PUT", "/v1/stream/__ds/subscriptions/s", hook)).status).toBe(status);
+  const made = status === 201 ? [{ streamRoot: "https://site.example/log/v1/stream" }] : [];
+  expect(deliverers.operations).toMatchObject(made);
 });

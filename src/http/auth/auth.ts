@@ -69,6 +69,11 @@ export async function authenticate(c: Context<AppEnv>, credential: Credential | 
 }
 
 async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
+  // The admin token comes first: an operator needs it most when the site's login is broken.
+  if (credential !== null && (await isAdminToken(credential.token, env))) {
+    if (credential.isInQuery) assertShortLived(everything);
+    return everything;
+  }
   if (env.mount?.authorize) return grantBySite(await env.mount.authorize(withoutForeignCookie(req.raw)));
   assertConfigured(env);
   if (isOpen(env)) return everything;
@@ -80,7 +85,10 @@ async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | n
 }
 
 function grantBySite(permissions: Permissions | null): Grant {
-  if (!permissions) throw unauthorized("The site does not know the caller.");
+  if (!permissions)
+    throw unauthorized(
+      "The site's `authorize` does not know the caller. Besides that login, only the secret ADMIN_TOKEN counts here.",
+    );
   const { actions, prefix, expiresAt = null, limits } = permissions;
   if (limits === undefined) return { actions, prefix, expiresAt };
   const { appendsPerSecond = null, bytes = null, logs = null, subscriptions = null } = limits;
@@ -95,9 +103,13 @@ export function assertConfigured(env: Env): void {
   throw new Problem("misconfigured", `No secret is configured, so every request is refused. ${how}`);
 }
 
-async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
+async function isAdminToken(token: string, env: Env): Promise<boolean> {
   for (const adminToken of [env.ADMIN_TOKEN, env.ADMIN_TOKEN_PREVIOUS])
-    if (adminToken && (await timingSafeEqual(token, adminToken))) return everything;
+    if (adminToken && (await timingSafeEqual(token, adminToken))) return true;
+  return false;
+}
+
+async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
   const { exp, ...payload } = await verified(token, env, keysUrl);
   const claim = env.JWT_CLAIM || null;
   const { claims } = await import("./claims.ts");

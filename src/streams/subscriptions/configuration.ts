@@ -60,6 +60,17 @@ export const subscriptionInput = z
     pattern: pattern.nullish(),
     streams: z.array(streamPath).max(LINKS_MAX).nullish().describe("Streams by their paths."),
     webhook: z.object({ url: z.string() }).nullish().describe("For the type `webhook`: the webhook to call."),
+    api_url: z
+      .string()
+      .max(2_000)
+      .refine(
+        (url) => /^https?:\/\/[^\s?#]+$/.test(url) && URL.canParse(url),
+        "must be an address without a query",
+      )
+      .nullish()
+      .describe(
+        "Where the webhook reaches this API, for its callback and the keys. By default the address of this request. It needs a token for all logs, and counts only when the subscription is created.",
+      ),
     wake_stream: streamPath
       .nullish()
       .describe("For the type `pull-wake`: a stream of JSON, to which wakes are appended."),
@@ -96,7 +107,7 @@ export const subscriptionInput = z
       leaseTtlMs: input.lease_ttl_ms ?? leaseTtlMs.default,
       description: input.description ?? null,
     };
-    return { configuration, acks: input.acks ?? null };
+    return { configuration, acks: input.acks ?? null, apiUrl: input.api_url ?? null };
   })
   .refine(
     ({ configuration: { streams, wakeStream }, acks }) =>

@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import { allows, assertConfigured } from "../../http/auth/auth.ts";
+import { allows, assertAllowed, assertConfigured } from "../../http/auth/auth.ts";
 import { type AppEnv, isLocal } from "../../http/env.ts";
 import * as z from "../../http/zod.ts";
 import { json, type Route } from "../../routing/api-route.ts";
@@ -103,16 +103,22 @@ export const putSubscription = control({
     // The body of an unauthorized request is not read.
     const grant = await authorizeTargets(c, "admin", []);
     const id = idOf(c, grant);
-    const wanted = await jsonBody(c, subscriptionInput);
+    const { apiUrl, ...wanted } = await jsonBody(c, subscriptionInput);
     const { configuration, acks } = wanted;
     const listed = (acks ?? []).map(({ stream }) => stream);
     await authorizeTargets(c, "admin", [...targetsOf(configuration), ...listed]);
     const { webhookUrl } = configuration;
     const fault = webhookUrl === null ? null : webhookUrlFault(webhookUrl, isLocal(c.env));
     if (fault !== null) throw new Refusal("WEBHOOK_URL_REJECTED", `webhook.url ${fault}`);
+    // The cluster signs this address in each call, so a tenant may not choose it.
+    if (apiUrl !== null) assertAllowed(grant, "admin", "");
+    else if (webhookUrl !== null && c.env.mount?.isInternal)
+      throw new Refusal(
+        "INVALID_REQUEST",
+        "A Worker does not know its own address. Give `api_url` (`apiUrl` in the client): where the webhook reaches this API, such as https://my-site.example/log.",
+      );
     const { prefix, limits } = grant;
-    const { origin, pathname } = new URL(c.req.url);
-    const streamRoot = origin + pathname.slice(0, pathname.indexOf("/__ds"));
+    const streamRoot = streamRootOf(c, apiUrl);
     const response = await operate(c, api, { kind: "put", id, prefix, limits, streamRoot, ...wanted });
     // The first subscription makes the first keys.
     known.forget(c);
@@ -233,3 +239,10 @@ export const releaseWake = control({
     return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } }, payer);
   },
 });
+
+/** The address below which a webhook finds its callback and the keys. */
+function streamRootOf(c: Context<AppEnv>, apiUrl: string | null): string {
+  const { origin, pathname } = new URL(apiUrl ?? c.req.url);
+  if (apiUrl === null) return origin + pathname.slice(0, pathname.indexOf("/__ds"));
+  return `${origin}${pathname.replace(/\/$/, "")}/v1/stream`;
+}
