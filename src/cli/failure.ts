@@ -38,6 +38,8 @@ const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   "log-not-found": "`timberline logs ls` shows the logs that there are.",
   "unexpected-answer": "Check the address, and its path if it has one.",
   "log-gone": "Its name is free again once they are deleted too. Until then, choose another name.",
+  "content-type-mismatch":
+    "A log of application/json takes only JSON values: append them with --format json.",
   "log-exists": "Choose another name.",
   "cluster-incomplete": "Run the same command again.",
   "outcome-unknown": "Look before you do it again. `timberline status` shows if the cluster is well.",

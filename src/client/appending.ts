@@ -65,6 +65,8 @@ export interface Appended {
 interface Sending extends AppendTerms, Pick<Call, "history" | "signal"> {
   /** Called when the log did not exist, and was created. */
   readonly onCreated?: (() => void) | undefined;
+  /** Later batches may have other forms of records than this one, so a new log gets no media type. */
+  readonly isMixed?: boolean | undefined;
 }
 
 /**
@@ -76,7 +78,7 @@ export async function appendBatch(
   log: string,
   records: readonly string[],
   producer: ProducerBatch,
-  { signal, history, onCreated, ...terms }: Sending,
+  { signal, history, onCreated, isMixed, ...terms }: Sending,
 ): Promise<Appended> {
   const call = {
     method: "POST",
@@ -110,15 +112,22 @@ export async function appendBatch(
     // If the producer has stored batches, they were lost with the log. A new log would hide that.
     if (!isMissing || producer.seq > 0 || connection.options.createsLogs === false) throw error;
     const { detail: missing } = error.problem;
-    await connection.ask("PUT", logPath(log), { signal, isRepeatable: true }).catch((refusal: unknown) => {
-      if (!isProblem(refusal, "forbidden")) throw refusal;
-      const detail = `${missing} To create it needs another token. ${refusal.problem.detail}`;
-      throw new TimberlineError({ kind: "log-not-found", status: 404, detail }, refusal);
-    });
+    const json = !isMixed && hasOnlyJson(call.body) ? { content_type: "application/json" } : undefined;
+    await connection
+      .ask("PUT", logPath(log), { json, signal, isRepeatable: true })
+      .catch((refusal: unknown) => {
+        if (!isProblem(refusal, "forbidden")) throw refusal;
+        const detail = `${missing} To create it needs another token. ${refusal.problem.detail}`;
+        throw new TimberlineError({ kind: "log-not-found", status: 404, detail }, refusal);
+      });
     onCreated?.();
     return send();
   }
 }
+
+/** Readers of Durable Streams get JSON values only from a log of that type. Texts and bytes have no media type. */
+const hasOnlyJson = (body: string): boolean =>
+  (JSON.parse(body) as { readonly records: readonly object[] }).records.every((record) => "json" in record);
 
 /** A batch's number among its producer's batches. A log recognizes a retry by it. */
 export interface ProducerBatch {

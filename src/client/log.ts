@@ -59,10 +59,11 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known.
+   * Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known. The first append
+   * creates the log. If it has only JSON values, the log has the type `application/json`, and takes no texts or bytes.
    * @example
    * const { end } = await log.append({ json: { id: 1 } });
-   * await log.append([{ data: "two" }, { data: "three" }], { expectedSeq: end });
+   * await log.append([{ json: { id: 2 } }, { json: { id: 3 } }], { expectedSeq: end });
    */
   async append(
     records: RecordInput<In> | readonly RecordInput<In>[],
@@ -91,6 +92,7 @@ export class Log<In = unknown, Out = In> {
     const {
       snapshot,
       isCrowded: _,
+      ttlS: __,
       ...page
     } = await wirePage(this.#connection, this.#path("records"), options);
     const records = await decode(this.#schema, page.records);

@@ -75,6 +75,8 @@ export interface WirePage extends Omit<Page, "records" | "snapshot"> {
   readonly records: readonly WireRecord[];
   /** The server asks the log's followers for long polls through its cache. */
   readonly isCrowded?: true;
+  /** The log's time to live, s, if it has one. */
+  readonly ttlS?: number;
 }
 
 /** The parameters of a read's consistency. */
@@ -94,7 +96,8 @@ export function wirePage(connection: Connection, path: string, options: PageOpti
   return connection.request(call, ({ text, headers }) => {
     const page = JSON.parse(text) as WirePage;
     if (!Array.isArray(page.records)) throw new TypeError("It is not a page.");
-    return { ...page, ...hintIn(headers) };
+    const ttl = headers.get("Timberline-TTL");
+    return { ...page, ...hintIn(headers), ...(ttl !== null && { ttlS: Number(ttl) }) };
   });
 }
 

@@ -12,6 +12,7 @@ import {
   recordsQuery,
   type Start,
   type WirePage,
+  wirePage,
 } from "./reading.ts";
 import { Socket, webSocketOf } from "./socket.ts";
 
@@ -47,8 +48,6 @@ const pollMs = 30_000;
 const shortMs = 400;
 /** The time after which a better way is tried again, ms. The network may have changed. */
 const retryMs = 600_000;
-
-const followers = { websocket: followSocket, events: followEvents };
 
 /**
  * Follows a log until it is closed. Throws the problem that ends the tail, or the signal's reason.
@@ -98,7 +97,7 @@ export class Tail {
       const best = this.#consistency === "cached" ? "poll" : this.#ways[this.#waysFailed];
       const way = this.#options.via ?? best ?? "poll";
       if (way === "poll") page = await this.#poll();
-      else if ((yield* this.#follow(way)) === "closed") return;
+      else if ((yield* this.#follow(way, page)) === "closed") return;
       else page = await this.#nextPage();
     }
   }
@@ -111,11 +110,15 @@ export class Tail {
   }
 
   /** Follows the log over one connection. */
-  async *#follow(way: "websocket" | "events"): Pages<"closed" | "lost"> {
+  async *#follow(way: "websocket" | "events", { ttlS }: WirePage): Pages<"closed" | "lost"> {
     const beganAt = performance.now();
     const query = { from: this.#next, ...recordsQuery(this.#connection, this.#consistency) };
     let isOpen = false;
-    for await (const news of followers[way](this.#connection, this.#path, query, this.#signal)) {
+    const live =
+      way === "websocket"
+        ? followSocket(this.#connection, this.#path, query, this.#signal, ttlS)
+        : followEvents(this.#connection, this.#path, query, this.#signal);
+    for await (const news of live) {
       if (news === "closed") return news;
       // Don't ask for a page: another log may have the name by now.
       if (news === "deleted")
@@ -207,7 +210,14 @@ interface Message {
 }
 
 /** Follows a log over a WebSocket (docs/reference/sessions.md). It gives the server new credit as the reader takes pages. */
-async function* followSocket(connection: Connection, path: string, query: Query, signal: AbortSignal): Live {
+async function* followSocket(
+  connection: Connection,
+  path: string,
+  query: Query,
+  signal: AbortSignal,
+  ttlS: number | undefined,
+): Live {
+  const stopRenewing = ttlS === undefined ? undefined : keepAlive(connection, path, ttlS, signal);
   let socket: Socket<Message> | undefined;
   /** Credit to give, bytes. */
   let due = 0;
@@ -226,8 +236,34 @@ async function* followSocket(connection: Connection, path: string, query: Query,
   } catch {
     // The token function failed, or this runtime does not allow the connection.
   } finally {
+    stopRenewing?.();
     socket?.close();
   }
+}
+
+/** The longest time between two renewals, ms. Timers overflow at 2^31. */
+const renewalMsMax = 86_400_000;
+
+/**
+ * Renews a log's time to live by empty reads, until the returned function is called. Polls and event streams renew it by
+ * themselves. A socket can't, because its node sleeps while it is idle.
+ */
+function keepAlive(connection: Connection, path: string, ttlS: number, signal: AbortSignal): () => void {
+  const over = new AbortController();
+  const release = whenAborted(signal, () => over.abort());
+  const renew = async (): Promise<void> => {
+    while (!over.signal.aborted) {
+      try {
+        await pause(Math.min(ttlS * 500, renewalMsMax), over.signal);
+        await wirePage(connection, path, { from: "tail", signal: over.signal });
+      } catch {
+        // The socket says so if the log is gone.
+      }
+    }
+    release();
+  };
+  void renew();
+  return () => over.abort();
 }
 
 /** How often the server shows that it is alive while there are no new records, ms. It may take twice as long. */

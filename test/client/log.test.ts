@@ -95,6 +95,27 @@ describe("a log", () => {
     expect(await append()).toMatchObject({ start: 1, duplicate: false });
   });
 
+  it("takes the type of the append that creates it", async () => {
+    const client = connect();
+    await client.log("of-json").append([{ json: { id: 1 } }, { json: null }]);
+    await using producer = client.log("of-producer").producer();
+    await Promise.all([producer.append({ json: { id: 1 } }), producer.append({ json: null })]);
+    for (const name of ["of-json", "of-producer"]) {
+      const stream = await fetch(`${cluster.url}/v1/stream/${name}?offset=-1`);
+      expect(stream.headers.get("Content-Type")).toBe("application/json");
+      expect(await stream.json()).toEqual([{ id: 1 }, null]);
+    }
+    await client.log("of-both").append([{ json: 1 }, { data: "text" }]);
+    expect(await client.log("of-both").describe()).toMatchObject({ contentType: null });
+  });
+
+  it("tells its readers its time to live", async () => {
+    const log = connect().log("timed");
+    await log.create({ ttlS: 600 });
+    expect((await fetch(`${cluster.url}/v1/logs/timed/records`)).headers.get("Timberline-TTL")).toBe("600");
+    expect(await log.page()).toEqual({ records: [], next: 0, tail: 0, complete: true, closed: false });
+  });
+
   it("reports refusals with their facts", async () => {
     const log = connect().log("refusals");
     await log.create({ retention: { records: 10 } });

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import type { TailOptions } from "../../src/client/tailing.ts";
 import { Timberline } from "../../src/client/timberline.ts";
-import { eventsOf, FakeServer } from "./fake-server.ts";
+import { eventsOf, FakeServer, problem } from "./fake-server.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -151,3 +151,26 @@ describe("the way of a tail", () => {
     await expect(Array.fromAsync(tailOf(server, { via: "websocket" }))).rejects.toThrow(TypeError);
   });
 });
+
+it.each([
+  [{ "Timberline-TTL": "4" }, 4],
+  [{ "Timberline-TTL": "3155760000" }, 0],
+  [{}, 0],
+])(
+  "an idle socket of a log with %j renews it %i times in 9 s, and never after its end",
+  async (headers, reads) => {
+    const server = new FakeServer();
+    const page = { records: [], next: 0, tail: 0, complete: true, closed: false };
+    // The first renewal fails.
+    server.answers.push(Response.json(page, { headers }), problem("forbidden", 403));
+    const records = tailOf(server)[Symbol.asyncIterator]();
+    void records.next();
+    (await server.socket(0)).begin();
+    await vi.advanceTimersByTimeAsync(9_000);
+    expect(server.sockets).toMatchObject([{ isClosed: false }]);
+    await records.return?.();
+    await vi.advanceTimersByTimeAsync(9_000);
+    expect(server.requests).toHaveLength(1 + reads);
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);

@@ -14,7 +14,12 @@ import type { Exported, ExportedBatch } from "../../transport/protocol.ts";
 
 const pageBytesMax = 1_048_576;
 
-const { "Timberline-Complete": _, "Timberline-Closed": __, ...headers } = pageHeaderDocs;
+const {
+  "Timberline-Complete": _,
+  "Timberline-Closed": __,
+  "Timberline-TTL": ___,
+  ...headers
+} = pageHeaderDocs;
 
 const exportedRecord = recordOutput
   .extend({

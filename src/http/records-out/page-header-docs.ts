@@ -13,6 +13,10 @@ export const pageHeaderDocs = {
   "Timberline-Tail": header("integer", "The log's next sequence number."),
   "Timberline-Complete": header("boolean", "False if a limit cut the page."),
   "Timberline-Closed": header("boolean", "The log is closed, and ends here."),
+  "Timberline-TTL": header(
+    "integer",
+    "The log's `ttl_s`, if it has one. Read again within this time to keep it alive.",
+  ),
 };
 
 /** The headers of a page that can be cached. */

@@ -5,7 +5,7 @@ import { retentionText } from "../../wording/settings.ts";
 import { rounded, size } from "../../wording/text.ts";
 import { type Asked, useAnswer } from "../hooks.ts";
 import { logAddress, url, useSession } from "../session.ts";
-import { ChangeButton, type Column, Failure, Field, type Fields, Table, Time } from "../widgets.tsx";
+import { ChangeButton, Check, type Column, Failure, Field, type Fields, Table, Time } from "../widgets.tsx";
 import { RetentionFields, retentionIn } from "./log-actions.tsx";
 import { LogLink, LogView } from "./log-view.tsx";
 
@@ -195,6 +195,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
     fields: (
       <>
         <Field label="Name" name="name" required defaultValue={prefix} />
+        <Check label="Only JSON values (application/json)" type="checkbox" name="json" defaultChecked />
         <RetentionFields />
       </>
     ),
@@ -202,7 +203,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
       const name = String(fields.name).trim();
       const log = client.log(name);
       // The limits are set in a second request, because they would drop records if the log exists.
-      if (!(await log.create()).created)
+      if (!(await log.create(fields.json ? { contentType: "application/json" } : {})).created)
         throw new Error(`There is a log ${name} already. Choose another name.`);
       await log.create({ retention: retentionIn(fields) });
       location.hash = logAddress(name);

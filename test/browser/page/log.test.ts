@@ -264,6 +264,7 @@ describe("a log is changed after its dialog has said how:", () => {
     await page.getByLabel("Name", { exact: true }).fill(name);
     await confirm("New log");
     await page.getByText("The log has no records now.").waitFor();
+    expect(await log.describe()).toMatchObject({ contentType: "application/json" });
     await expectSound(opened);
   });
 });
