@@ -68,6 +68,7 @@ describe("append and read", () => {
     });
     const read = await program.run("read", "json");
     expect(read.stdout).toBe(values.replace("\n\n", "\n"));
+    expect(await described("json")).toMatchObject({ contentType: "application/json" });
     const wrong = await program.run("append", "json", "--format", "json", file("wrong", '{"id":1}\nid\n'));
     expect(wrong).toMatchObject({ code: 1, stdout: "" });
     expect(wrong.stderr).toMatch(/wrong: Line 2 is not JSON: .* With --format lines/);
@@ -244,10 +245,13 @@ describe("append and read", () => {
   });
 
   test("a file that is too long for a record says how long it may be", async () => {
-    const max = 1_048_564;
+    const max = 1_048_576;
     const [longest, longer] = [max, max + 1].map((length) => file(`of-${length}`, "a".repeat(length)));
     const append = (path = "") => program.run("append", "whole-files", "--format", "file", path);
-    expect((await append(longest)).stdout).toContain("1 record at 0");
+    expect(await append(longest)).toMatchObject({
+      stdout: expect.stringContaining("1 record at 0"),
+      stderr: expect.stringContaining("adds a newline"),
+    });
     expect((await append(longer)).stderr).toContain(`more than ${max} bytes`);
   });
 

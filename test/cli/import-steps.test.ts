@@ -100,3 +100,17 @@ test("a log of JSON takes only JSON", async () => {
   await expect(stepsOf(line(0), "application/json")).rejects.toThrow("Line 1 has no JSON value");
   expect(await stepsOf('{"json":1}', "application/json")).toHaveLength(3);
 });
+
+test("an import ignores a byte order mark", async () => {
+  expect(await stepsOf(`\ufeff${line(0)}`)).toEqual(await stepsOf(line(0)));
+});
+
+test.each(["timestamp", "ts"])("a Kafka message without a %s takes its neighbour's", async (name) => {
+  const timesOf = async (...times: readonly (number | null)[]) => {
+    const lines = times.map((time) => JSON.stringify({ value: "a", [name]: time }));
+    const steps = await stepsOf(lines.join("\n"), null, "kafka");
+    return steps.flatMap((step) => (step.kind === "batch" ? Array(step.count).fill(step.timestamp) : []));
+  };
+  expect(await timesOf(-1, 10, -1, 20, null)).toEqual([10, 10, 10, 20, 20]);
+  expect(await timesOf(-1)).toEqual([50]);
+});

@@ -107,7 +107,8 @@ test("a producer that begins again is known to a member that gets only its secon
   expect([await send(1), await send(2)]).toEqual(["was at 5", "at 7"]);
 });
 
-test("the command line goes on with a live input after a pause in which the log has forgotten it", async () => {
+/** Appends a line of a live input, and two more after a pause. Returns the total. */
+async function pipeAround(pauseMs: number, meanwhile: () => Promise<unknown>) {
   const url = "http://timberline.localhost";
   const fetch = (to: string, { method = "GET", body = null, headers }: RequestInit) =>
     nodes
@@ -118,12 +119,28 @@ test("the command line goes on with a live input after a pause in which the log 
   async function* input() {
     const batch = { records: ['{"data":"line"}'], isLast: false };
     yield batch;
-    await sendJson(`${path}/trim`, { before: 4 });
-    aheadMs = PRODUCER_MEMORY_MS + 60_000;
+    aheadMs = pauseMs;
+    await meanwhile();
     yield* [batch, batch];
   }
   const target = { connection: new Connection({ url, fetch }), log: "a", id: "pipe" };
   const totals = [];
   for await (const total of appendBatches(input(), target, true)) totals.push(total);
-  expect(totals.at(-1)).toMatchObject({ records: 3, duplicates: 0, start: 3, end: 6 });
+  return totals.at(-1);
+}
+
+test("the command line goes on with a live input after a pause in which the log has forgotten it", async () => {
+  const total = await pipeAround(PRODUCER_MEMORY_MS + 60_000, () => sendJson(`${path}/trim`, { before: 4 }));
+  expect(total).toMatchObject({ records: 3, duplicates: 0, start: 3, end: 6 });
 });
+
+test.each([1_000, PRODUCER_MEMORY_MS])(
+  "a live input ends if its log is created again after %i ms",
+  async (ms) => {
+    const piped = pipeAround(ms, async () => {
+      for (const method of ["DELETE", "PUT"]) await nodes.isolate().send(method, path);
+    });
+    await expect(piped).rejects.toThrow("created again");
+    expect((await nodes.isolate().send("GET", path)).json).toMatchObject({ earliest: 4, tail: 4 });
+  },
+);

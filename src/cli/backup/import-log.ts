@@ -10,7 +10,7 @@ import { count } from "../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
-import { type ImportFormat, isBlank, type Line, linesOf, writtenBytesMax } from "../files/records.ts";
+import { type ImportFormat, jsonLines, type Line, linesOf, writtenBytesMax } from "../files/records.ts";
 import { answer, resumable, withProgress } from "../output.ts";
 import { type Imported, importedFrom } from "./imported.ts";
 import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
@@ -88,9 +88,13 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
   let batch: Imported[] = [];
   let bytes = 0;
   let next: number | null = null;
+  // A log's times never decrease. If a message without a time got the present, all later messages would get it too.
+  let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
   for await (const lines of linesOf(createReadStream(path), writtenBytesMax)) {
-    for (const line of lines.filter((one) => !isBlank(one))) {
-      const imported = importedFrom(line, target.format);
+    for (const line of jsonLines(lines)) {
+      const { timestamp = neighbourTime, ...rest } = importedFrom(line, target.format);
+      if (target.format === "kafka") neighbourTime = timestamp;
+      const imported = { ...rest, timestamp };
       const size = recordBytes(imported.record);
       next ??= imported.seq ?? 0;
       assertFits(line, imported, next, target);
@@ -106,6 +110,15 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
     }
   }
   if (next !== null) yield stepOf(batch, next, target);
+}
+
+async function firstKafkaTime(path: string): Promise<number | undefined> {
+  for await (const lines of linesOf(createReadStream(path), writtenBytesMax))
+    for (const line of jsonLines(lines)) {
+      const { timestamp } = importedFrom(line, "kafka");
+      if (timestamp !== undefined) return timestamp;
+    }
+  return undefined;
 }
 
 function assertFits({ number }: Line, imported: Imported, next: number, target: ImportTarget): void {

@@ -28,6 +28,13 @@ const recordLine = z.object({
   base64: z.base64().optional(),
 });
 
+/** Kafka writes -1 for a message without a time. */
+const kafkaTime = z
+  .int()
+  .min(-1)
+  .nullable()
+  .transform((ms) => (ms === null || ms === -1 ? undefined : ms));
+
 /** A Kafka message, as most programs write it or as kcat does. */
 const kafkaLine = z.object({
   key: wellFormed.nullish(),
@@ -39,8 +46,8 @@ const kafkaLine = z.object({
       "must be an object of texts, or a list of them",
     )
     .nullish(),
-  timestamp: natural.optional(),
-  ts: natural.optional(),
+  timestamp: kafkaTime.optional(),
+  ts: kafkaTime.optional(),
   offset: natural.optional(),
 });
 

@@ -1,9 +1,11 @@
 import { type AppendTerms, appendBatch, type ProducerBatch } from "../../client/appending.ts";
 import { type Connection, logPath } from "../../client/connection.ts";
 import { isProblem } from "../../client/errors.ts";
+import type { LogDescription } from "../../client/log-description.ts";
 import { readLines } from "../../client/reading.ts";
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "../../log/limits.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../log/limits.ts";
 import { Failure } from "../failure.ts";
+import { say } from "../output.ts";
 import { bytesIn, type Outgoing } from "./records.ts";
 
 /**
@@ -17,6 +19,8 @@ export interface AppendTarget extends AppendTerms {
   readonly id: string;
   /** Called when the log did not exist, and was created. */
   readonly onCreated?: () => void;
+  /** Later batches may have other forms of records than the first, so a new log gets no media type. */
+  readonly isMixed?: boolean;
 }
 
 /** What was appended so far. */
@@ -40,9 +44,6 @@ interface Batch {
   readonly isLast: boolean;
 }
 
-/** A live input begins a new epoch after a pause of this length, ms. A log that has forgotten a producer takes only its batch 0. */
-const longPauseMs = PRODUCER_MEMORY_MS / 2;
-
 /**
  * Appends batches one after the other, and gives the total after each. Unless the input `isLive`, each run gives them the same
  * numbers. Throws as `appendBatch` does.
@@ -54,13 +55,19 @@ export async function* appendBatches(
 ): AsyncGenerator<Total> {
   let total = nothing;
   let batch = { id: target.id, epoch: 0, seq: 0 };
-  let sentAt = Date.now();
+  let storedAt: number | undefined;
   for await (const { records, isLast } of batches) {
-    if (isLive && Date.now() - sentAt > longPauseMs) batch = { ...batch, epoch: batch.epoch + 1, seq: 0 };
-    sentAt = Date.now();
     const expectedSeq = target.expectedSeq === undefined ? undefined : (total.end ?? target.expectedSeq);
     const terms = { expectedSeq, close: isLast ? target.close : undefined };
-    const { start, end, closed, duplicate } = await appendOnce(records, batch, { ...target, ...terms });
+    const send = () => appendOnce(records, batch, { ...target, ...terms });
+    const { start, end, closed, duplicate, timestamp } = await send().catch(async (error: unknown) => {
+      if (!isLive || storedAt === undefined || !isProblem(error, "producer-sequence-gap")) throw error;
+      // A log forgets a producer whose records were trimmed long ago, and then takes only a batch 0.
+      await assertSameLog(target, storedAt);
+      batch = { ...batch, epoch: batch.epoch + 1, seq: 0 };
+      return send();
+    });
+    storedAt = timestamp ?? storedAt;
     total = {
       records: total.records + records.length,
       duplicates: total.duplicates + (duplicate ? records.length : 0),
@@ -73,8 +80,18 @@ export async function* appendBatches(
   }
 }
 
+/** Throws unless the log is still the one that stored a batch at `storedAt`, ms since the epoch on the log's clock. */
+async function assertSameLog({ connection, log }: AppendTarget, storedAt: number): Promise<void> {
+  const { createdAt } = await connection.ask<LogDescription>("GET", logPath(log));
+  if (createdAt > storedAt)
+    throw new Failure(`${log} was deleted and created again. The new log lacks the earlier records.`);
+}
+
 /** Where a batch is, and whether an earlier run had appended it. */
-type Place = Pick<Total, "start" | "end" | "closed"> & { readonly duplicate: boolean };
+type Place = Pick<Total, "start" | "end" | "closed"> & {
+  readonly duplicate: boolean;
+  readonly timestamp?: number;
+};
 
 async function appendOnce(
   records: readonly string[],
@@ -142,6 +159,10 @@ export async function* batchesOf(
     for (const record of chunk) {
       const isFull = records.length === BATCH_RECORDS_MAX || bytes + record.bytes > BATCH_BYTES_MAX;
       if (isFull && records.length > 0) yield take(false);
+      if (record.gainsNewline)
+        say(
+          `A record of ${record.bytes} bytes has no room for a header, so \`timberline read\` adds a newline to it.`,
+        );
       records.push(record.text);
       bytes += record.bytes;
     }

@@ -25,6 +25,8 @@ export interface Outgoing {
   readonly text: string;
   /** Its size as the limits count it, with its headers. */
   readonly bytes: number;
+  /** Its input had no newline, but it has no room for the header that says so. */
+  readonly gainsNewline?: boolean;
 }
 
 type Headers = Readonly<Record<string, string>>;
@@ -50,7 +52,7 @@ export async function* recordsOf(
   }
   const encode = { lines: bytesRecord, json: jsonRecord, records: sameRecord }[format];
   for await (const lines of linesOf(chunks, format === "records" ? writtenBytesMax : RECORD_BYTES_MAX))
-    yield lines.filter((line) => format === "lines" || !isBlank(line)).map(encode);
+    yield (format === "lines" ? lines : jsonLines(lines)).map(encode);
 }
 
 /** The original bytes of a record, with its newline if it had one. `line` is the record in the form of the API. */
@@ -67,10 +69,10 @@ export function bytesIn(line: string): Buffer {
 /** A record of text if the bytes are valid UTF-8, or else of base64. */
 function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): Outgoing {
   const content = isUtf8(bytes) ? { data: bytes.toString("utf8") } : { base64: bytes.toString("base64") };
-  const headers = isTerminated ? {} : { headers: { [lineEnd.name]: lineEnd.none } };
-  const size = bytes.length + (isTerminated ? 0 : lineEndBytes);
-  if (size > RECORD_BYTES_MAX) throw tooLong();
-  return { text: JSON.stringify({ ...content, ...headers }), bytes: size };
+  const size = bytes.length + lineEndBytes;
+  if (!isTerminated && size <= RECORD_BYTES_MAX)
+    return { text: JSON.stringify({ ...content, headers: { [lineEnd.name]: lineEnd.none } }), bytes: size };
+  return { text: JSON.stringify(content), bytes: bytes.length, gainsNewline: !isTerminated };
 }
 
 /** A record of a JSON value, which keeps its text. */
@@ -138,7 +140,19 @@ function scanned({ bytes, number }: Line): ScannedObject {
   return record;
 }
 
-export function isBlank({ bytes }: Line): boolean {
+const byteOrderMark = Buffer.from("\ufeff");
+
+/** The lines that have JSON, without byte order marks (RFC 8259 §8.1). Files that `cat` has joined have several marks. */
+export function jsonLines(lines: readonly Line[]): readonly Line[] {
+  const { length } = byteOrderMark;
+  const unmarked = (line: Line): Line =>
+    byteOrderMark.equals(line.bytes.subarray(0, length))
+      ? { ...line, bytes: line.bytes.subarray(length) }
+      : line;
+  return lines.map(unmarked).filter((line) => !isBlank(line));
+}
+
+function isBlank({ bytes }: Line): boolean {
   return bytes.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d);
 }
 
@@ -147,16 +161,13 @@ async function wholeOf(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
   let length = 0;
   for await (const chunk of chunks) {
     length += chunk.length;
-    if (length > RECORD_BYTES_MAX) throw tooLong();
+    if (length > RECORD_BYTES_MAX)
+      throw new Failure(
+        `It has more than ${RECORD_BYTES_MAX} bytes, too many for one record. With --format lines each line is a record.`,
+      );
     parts.push(chunk);
   }
   return Buffer.concat(parts);
-}
-
-function tooLong(): Failure {
-  return new Failure(
-    `It has more than ${RECORD_BYTES_MAX - lineEndBytes} bytes, too many for one record. With --format lines each line is a record.`,
-  );
 }
 
 const lineFeed = 0x0a;
