@@ -24,8 +24,8 @@ export interface ClusterStatus {
   readonly overload?: GroupOverload | undefined;
   /** The limit that keeps nodes from answering. */
   readonly accountLimit?: AccountLimit | undefined;
-  /** Subscriptions that have failed too often: only new records wake them. At most ten are named. */
-  readonly stoppedSubscriptions: readonly string[];
+  /** Subscriptions that need attention, the worst first, at most ten in each state. Null: their Durable Object did not answer. */
+  readonly unhealthySubscriptions: readonly UnhealthySubscription[] | null;
   /** The newest known configuration; null if no node can be reached. */
   readonly configuration: ClusterConfiguration | null;
   /** Whether leadership moves to the region where most appends enter. */
@@ -78,6 +78,18 @@ export interface GroupSplit {
   readonly stepMs: number;
   /** The nodes of the new group that the leader waits for. */
   readonly waitsFor: readonly { readonly id: number; readonly region: string }[];
+}
+
+/** A subscription that needs attention, such as `{ id: "mailer", state: "failing", durationMs: 60_000 }`. */
+export interface UnhealthySubscription {
+  readonly id: string;
+  /**
+   * `stopped`: it has failed too often, so only new records wake it. `failing`: it is tried again. `waiting`: no worker has claimed
+   * its wake for ten minutes.
+   */
+  readonly state: "stopped" | "failing" | "waiting";
+  /** How long it has been failing or waiting, ms. */
+  readonly durationMs: number;
 }
 
 /** Why a group does not split by itself, although it needs relief. */

@@ -25,6 +25,7 @@ export type {
   GroupSummary,
   MemberReplacement,
   Region,
+  UnhealthySubscription,
 } from "./cluster-status.ts";
 export type { LogRecord, RecordInput, Snapshot, SnapshotInput } from "./codec.ts";
 export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";

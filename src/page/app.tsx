@@ -8,6 +8,7 @@ import { Logs } from "./logs/logs.tsx";
 import { watchMs } from "./paces.ts";
 import { Rates } from "./rates/rates.tsx";
 import { connect, Session } from "./session.ts";
+import { Subscriptions } from "./subscriptions.tsx";
 import { Tenants } from "./tenants.tsx";
 import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 
@@ -23,6 +24,7 @@ interface View {
 const views: readonly [View, ...View[]] = [
   { name: "cluster", title: "Cluster", Content: ClusterView },
   { name: "logs", title: "Logs", Content: Logs },
+  { name: "subscriptions", title: "Subscriptions", Content: Subscriptions },
   { name: "rates", title: "Rates", Content: Rates },
   { name: "tenants", title: "Tenants", Content: Tenants },
 ];

@@ -6,6 +6,7 @@ import type {
   MemberReplacement,
 } from "../client/cluster-status.ts";
 import { overloadText, stuckText } from "./splits.ts";
+import { unhealthyText } from "./subscriptions.ts";
 import { count, visible } from "./text.ts";
 
 /** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
@@ -31,21 +32,22 @@ const electionsMax = 3;
 type Group = Omit<GroupSummary, "id">;
 
 /**
- * The most important thing to know about a cluster. `elections`: how many the last minute had, if that is known. They count for
- * the group whose nodes the status shows.
+ * The one verdict on a cluster, for `status`, `doctor` and the dashboard. `elections`: how many the last minute had, if that is
+ * known. They count for the group whose nodes the status shows.
  */
 export function healthOf(status: ClusterStatus, elections = 0): Health {
-  const { accountLimit, stoppedSubscriptions, group: shown = "0" } = status;
+  const { accountLimit, unhealthySubscriptions, group: shown = "0" } = status;
   if (accountLimit !== undefined)
     return {
       level: "down",
       text: `${accountLimit.detail} No node is lost, and the cluster goes on by itself then.`,
     };
-  const { level, text } =
-    worstIn(status, (group) => troubleOf(group, group.id === shown ? elections : 0)) ??
-    (stoppedSubscriptions.length > 0
-      ? { level: "warning", text: `It serves. ${stoppedText(stoppedSubscriptions)}` }
-      : { level: "well", text: wellText(status) });
+  const ofNodes = worstIn(status, (group) => troubleOf(group, group.id === shown ? elections : 0));
+  const ofSubscriptions = unhealthyText(unhealthySubscriptions ?? []);
+  const { level, text }: Health =
+    ofSubscriptions === null || ofNodes?.level === "down"
+      ? (ofNodes ?? { level: "well", text: wellText(status) })
+      : { level: "warning", text: `${ofNodes?.text ?? "It serves."} ${ofSubscriptions}` };
   const members = groupsIn(status).flatMap((group) => group.members);
   const error = members.find((member) => member.error !== undefined)?.error;
   return { level, text: error === undefined ? text : `${text} (${visible(error)})` };
@@ -116,11 +118,6 @@ export function troubleOf(group: Group, elections = 0): Health | null {
 export function replacementText({ node, fault, by, state }: MemberReplacement): string {
   const step = { running: "began to take", done: "took", failed: "failed to take" }[state];
   return `Node ${node} ${fault === "damaged" ? "was damaged" : "lost its storage"}, and node ${by} ${step} its place`;
-}
-
-/** What it means that these subscriptions have stopped. */
-export function stoppedText(subscriptions: readonly string[]): string {
-  return `Their workers make no progress, so only new records wake these subscriptions: ${subscriptions.join(", ")}.`;
 }
 
 function leaderless({ members }: Group): Health {
@@ -254,7 +251,8 @@ function wellText(status: ClusterStatus): string {
   );
   const sleeps = groups.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
   const leads = groups.length === 1 ? `node ${status.leader} leads` : "each group has a leader";
-  return `All is well: ${leads}, and ${spare} may fail${groups.length === 1 ? "" : " in each"}.${sleeps}`;
+  const unknown = status.unhealthySubscriptions === null ? " The subscriptions could not be checked." : "";
+  return `All is well: ${leads}, and ${spare} may fail${groups.length === 1 ? "" : " in each"}.${sleeps}${unknown}`;
 }
 
 /** The columns in which the command line and the page show a group. */

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { Program } from "./program.ts";
@@ -207,7 +207,7 @@ describe("with a lost majority", () => {
 
   test("doctor says so at once: it asks for nothing that needs a leader", async () => {
     const { stdout, code } = await program.run("doctor", "--url", url());
-    expect(stdout).toMatch(/^wrong +nodes +Only 2 of 5 nodes answer/m);
+    expect(stdout).toMatch(/^wrong +health +Only 2 of 5 nodes answer/m);
     expect(code).toBe(1);
     expect(requests).toEqual(["GET /healthz", "GET /v1/cluster"]);
   });
@@ -227,38 +227,16 @@ describe("with a lost majority", () => {
   });
 });
 
-test("doctor names the subscriptions whose webhook fails", async () => {
-  expect((await program.run("doctor")).stdout).toMatch(/^ok +wakes +No subscription fails/m);
+test("status and doctor give the same verdict on a webhook that fails", async () => {
   await program.run("logs", "create", "woken");
   const webhook = `${cluster.url}/no-webhook`;
   await program.run("subscriptions", "create", "broken", "--log", "woken", "--webhook", webhook);
   await program.pipe("1\n", "append", "woken");
-  const found = async () => (await program.run("doctor")).stdout;
-  await expect.poll(found).toMatch(/^look +wakes +.* failed of broken\./m);
+  const verdict = "It serves. The subscription broken has been failing for ";
+  await expect.poll(async () => (await program.run("status")).stdout).toContain(verdict);
+  expect((await program.run("doctor")).stdout).toContain(`look   health   ${verdict}`);
   await program.run("subscriptions", "rm", "broken", "--yes");
-});
-
-test("doctor names the subscriptions that have stopped, in one finding", async () => {
-  // A real subscription needs minutes to stop.
-  const stopped = {
-    stopped_subscriptions: ["mailer"],
-    subscriptions: [
-      { id: "billing", status: "active" },
-      { id: "mailer", status: "stopped" },
-    ],
-  };
-  const proxy = createServer(async ({ url }, response) => {
-    const headers = { Authorization: `Bearer ${secrets.ADMIN_TOKEN}` };
-    const answer = await fetch(`${cluster.url}${url}`, { headers });
-    response.end(JSON.stringify({ ...Object(await answer.json()), ...stopped }));
-  });
-  await once(proxy.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void proxy.close());
-  const { port } = proxy.address() as AddressInfo;
-  const { stdout } = await program.run("doctor", "--url", `http://127.0.0.1:${port}`);
-  expect(stdout.split("\n").filter((line) => /mailer|billing/.test(line))).toEqual([
-    expect.stringMatching(/^look +wakes +.* only new records wake these subscriptions: mailer\./),
-  ]);
+  expect((await program.run("doctor")).stdout).toMatch(/^ok +health +All is well/m);
 });
 
 describe("tokens", () => {
@@ -294,7 +272,7 @@ describe("tokens", () => {
     });
     const { stdout: found } = await bearer.run("doctor");
     expect(found).toMatch(/^ok +token +Allows read, append/m);
-    expect(found).toMatch(/^look +nodes +Not looked at/m);
+    expect(found).toMatch(/^look +health +Not looked at/m);
   });
 
   test("that are missing or wrong are explained", async () => {

@@ -10,7 +10,7 @@ const cluster = useCluster({ onLog: () => undefined });
 const connected = () => connect({ url: cluster.url });
 
 async function doctor(): Promise<string | undefined> {
-  for await (const { what, text } of checksOf(connected(), "0")) if (what === "nodes") return text;
+  for await (const { what, text } of checksOf(connected(), "0")) if (what === "health") return text;
   return undefined;
 }
 

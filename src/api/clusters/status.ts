@@ -13,6 +13,7 @@ import type { NodeAddress } from "../../transport/protocol.ts";
 import type { PeerStatus, Status } from "../../transport/status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";
+import { unhealthyOf, unhealthyOutput } from "./subscription-health.ts";
 import { reachGroup, type Surveyed, surveyGroup, surveyGroups } from "./surveys.ts";
 
 /** How long the answer about subscriptions may take, ms. */
@@ -43,7 +44,7 @@ async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput
     ...(api.roster.hasSeveral(cluster) && { group: groupIdOf(shown.group.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
-    stopped_subscriptions: Object.keys(delays?.stopped.longest ?? {}),
+    unhealthy_subscriptions: delays && unhealthyOf(delays, Date.now()),
     follows_writers: leader?.followsWriters ?? false,
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration,
@@ -321,11 +322,7 @@ export const statusOutput = z
       })
       .optional()
       .describe("The limit of the Cloudflare account that keeps nodes from answering."),
-    stopped_subscriptions: z
-      .array(z.string())
-      .describe(
-        "Subscriptions that have failed too often: only new records wake them. At most ten are named.",
-      ),
+    unhealthy_subscriptions: unhealthyOutput,
     configuration: groupOutput.shape.configuration,
     follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
     last_transfer: z
@@ -347,7 +344,7 @@ export const statusOutput = z
   .openapi("ClusterStatus", {
     example: {
       ...{ name: "main", leader: 1, term: 1, commit_index: 9, asleep: false, storage_full: false },
-      ...{ stopped_subscriptions: [], follows_writers: true, last_transfer: null },
+      ...{ unhealthy_subscriptions: [], follows_writers: true, last_transfer: null },
       configuration: configurationExample,
       members: [{ id: 1, region: "weur", part: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
     },

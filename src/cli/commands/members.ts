@@ -109,6 +109,14 @@ async function moveRegion(from: Region, to: Region): Promise<void> {
     throw new Failure(
       `Some nodes may still be in ${from}. Run the same command again: it does only what is left.`,
     );
+  // A split takes the regions that its group had when it began, and the new group is listed only when it has the logs.
+  const missed = groupsIn(await statusOf(cluster, undefined))
+    .flatMap(({ id, split }) => [id, split?.into ?? id])
+    .find((id) => !groupsIn(status).some((moved) => moved.id === id));
+  if (missed !== undefined)
+    throw new Failure(
+      `Group ${missed} comes from a split, and may have nodes in ${from}. Run the same command again when \`timberline groups\` lists it. If the split can't go on: \`timberline groups cancel\`.`,
+    );
   say(`No node is in ${from} now.`);
 }
 

@@ -2,7 +2,6 @@ import { setTimeout } from "node:timers/promises";
 import type { ClusterMember, ClusterStatus, GroupSummary } from "../../client/cluster-status.ts";
 import { isProblem } from "../../client/errors.ts";
 import { unreachable, workerLimitIn } from "../../client/failure.ts";
-import type { SubscriptionListed } from "../../client/subscription.ts";
 import { manifest } from "../../local/manifest.ts";
 import {
   groupFacts,
@@ -10,7 +9,6 @@ import {
   type Health,
   healthOf,
   replacementText,
-  stoppedText,
   storageShare,
   worstIn,
 } from "../../wording/health.ts";
@@ -194,24 +192,21 @@ function wrongClock(aheadMs: number): Health | null {
   return { level: "warning", text };
 }
 
-/** Checks the token and the nodes. If the nodes don't serve, it asks only for the status, which needs no leader and is quick. */
+/** Checks the token and the cluster. It asks only for the status, which needs no leader and is quick. */
 async function* clusterChecks({ target: { token }, timberline }: Client): AsyncGenerator<Check> {
   const accepted = well("token", tokenText(token));
   try {
     const status = await timberline.cluster().status();
     yield accepted;
     yield* leaderClockCheck(status, Date.now());
-    // Subscriptions have a finding of their own.
-    const health = healthOf({ ...status, stoppedSubscriptions: [] });
-    yield { what: "nodes", ...health };
     yield regionCheck(status);
-    if (health.level !== "down") yield wakeCheck(await timberline.subscriptions());
+    yield { what: "health", ...healthOf(status) };
   } catch (error) {
     if (isProblem(error, "forbidden")) {
       yield accepted;
-      yield warning("nodes", "Not looked at: that needs a token for `read` on all logs.");
+      yield warning("health", "Not looked at: that needs a token for `read` on all logs.");
     } else {
-      const what = isProblem(error, "unauthorized") ? "token" : "nodes";
+      const what = isProblem(error, "unauthorized") ? "token" : "health";
       yield { what, level: "down", text: sentenceOf(error) };
     }
   }
@@ -221,20 +216,6 @@ function tokenText(token: string | undefined): string {
   if (token === undefined) return "It needs none: a cluster on this machine lets everyone do everything.";
   const permissions = signedPermissions(token);
   return permissions === null ? "It is an admin token: it may do everything." : permissionsText(permissions);
-}
-
-/** Checks that subscriptions reach their webhooks and workers. */
-function wakeCheck(subscriptions: readonly SubscriptionListed[]): Check {
-  const having = (wanted: string) =>
-    subscriptions.filter(({ status }) => status === wanted).map(({ id }) => id);
-  const [failed, stopped] = [having("failed"), having("stopped")];
-  if (failed.length + stopped.length === 0) return well("wakes", "No subscription fails.");
-  const text = [
-    ...(failed.length > 0 ? [`The last delivery or wake failed of ${failed.join(", ")}.`] : []),
-    ...(stopped.length > 0 ? [stoppedText(stopped)] : []),
-    "The Worker's log in Cloudflare's dashboard says why.",
-  ];
-  return warning("wakes", text.join(" "));
 }
 
 /** Checks the regions. Two nodes in one region may fail together, but a jurisdiction has only two regions. */

@@ -1,5 +1,6 @@
 import { isProblem } from "../../client/errors.ts";
 import type { SubscriptionListed, SubscriptionState } from "../../client/subscription.ts";
+import { wokenBy } from "../../wording/subscriptions.ts";
 import { exactSpan } from "../../wording/text.ts";
 import { argument, command, duration, group, option, yes } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -73,10 +74,6 @@ function listText(subscriptions: readonly SubscriptionListed[]): string {
   if (subscriptions.length === 0) return "There are no subscriptions.";
   const rows = subscriptions.map((one) => [one.id, one.pattern ?? "", wokenBy(one), one.status]);
   return table(["subscription", "pattern", "wakes", "state"], rows);
-}
-
-function wokenBy({ webhook, wakeLog }: SubscriptionListed): string {
-  return webhook === null ? `workers that follow ${wakeLog}` : webhook.url;
 }
 
 const stateTexts: Record<SubscriptionState["status"], string> = {

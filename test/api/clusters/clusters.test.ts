@@ -235,16 +235,21 @@ describe("a group whose nodes have all lost their storage", () => {
 describe("the status of a cluster", () => {
   const member = (id: number, region: string) => ({ id, region, part: "voter", match_index: 1, lag: 0 });
 
-  test("names the subscriptions that have stopped, and not those that only fail", async () => {
+  test("names the subscriptions that have stopped, fail, or wait for long, each once", async () => {
     const { harness, deliverers } = withDeliverers({ LOCAL: "on" });
     await harness.send("PUT", "/v1/logs/a");
     deliverers.delays = JSON.stringify({
-      waiting: { count: 1, longest: { late: 1 } },
-      failing: { count: 1, longest: { broken: 2 } },
+      waiting: { count: 2, longest: { late: 1, fresh: Date.now() } },
+      failing: { count: 3, longest: { broken: 2, mailer: 3, billing: 4 } },
       stopped: { count: 2, longest: { mailer: 3, billing: 4 } },
     });
     const { json } = await harness.send("GET", "/v1/cluster");
-    expect(json.stopped_subscriptions).toEqual(["mailer", "billing"]);
+    expect(json.unhealthy_subscriptions).toMatchObject([
+      { id: "mailer", state: "stopped" },
+      { id: "billing", state: "stopped" },
+      { id: "broken", state: "failing" },
+      { id: "late", state: "waiting" },
+    ]);
   });
 
   test("is that of its members, as they and their leader say", async () => {
@@ -263,7 +268,7 @@ describe("the status of a cluster", () => {
       ...{ name: "main", leader: 2, term: 1, commit_index: 1, asleep: false },
       ...{
         storage_full: false,
-        stopped_subscriptions: [],
+        unhealthy_subscriptions: null,
         follows_writers: true,
         last_transfer: { to: 2, cause: "request", at: api.nodes.clock },
       },

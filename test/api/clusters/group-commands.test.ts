@@ -30,7 +30,7 @@ test("the command line names the group with trouble", async () => {
   const { stdout } = await program.run("status");
   expect(stdout).toMatch(/^main {2}4 groups {2}Group 8: Only 1 of 3 nodes answers/);
   expect(stdout).toMatch(/^8 +none +1 +can't append +1 \(wnam\), 3 \(weur\)/m);
-  expect((await program.run("doctor")).stdout).toMatch(/wrong +nodes +Group 8: Only 1 of 3/);
+  expect((await program.run("doctor")).stdout).toMatch(/wrong +health +Group 8: Only 1 of 3/);
   const groups = (await program.run("groups", "--json")).stdout.trimEnd().split("\n");
   expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, null, 1].map((leader) => ({ leader })));
 });
@@ -47,6 +47,15 @@ test("`members move` replaces a region in all groups, and a second run does what
   expect(second).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Group \w: [^\n]*\n$/) });
   const members = ["wnam", "enam", "eeur"].map((region) => ({ region }));
   expect((await api.send("GET", "/v1/cluster")).json.groups).toMatchObject(Array(4).fill({ members }));
+});
+
+test("`members move` does not report success while a group is being split off", async () => {
+  const api = await fourGroups();
+  const split = { at: 0xa000, regions: ["wnam", "enam", "weur"], since: 0, waitsFor: [3] };
+  report(api, "main~8", { split: { ...split, step: "copying" } });
+  const { code, stderr } = await (await programFor(api)).run("members", "move", "weur", "eeur");
+  expect(stderr).toContain("Group a comes from a split, and may have nodes in weur");
+  expect(code).toBe(1);
 });
 
 test("`groups cancel` cancels a split only while it copies", async () => {
