@@ -1,9 +1,10 @@
-import type { LogRecord } from "../client/codec.ts";
+import type { LogRecord, RecordInput } from "../client/codec.ts";
 import { isProblem } from "../client/errors.ts";
 import type { Log } from "../client/log.ts";
 import type { LogDescription } from "../client/log-description.ts";
 import { type Duration, toMs } from "../client/options.ts";
 import type { Producer } from "../client/producer.ts";
+import { recordsOf } from "./fragments.ts";
 
 /** How answers are written and kept. Give all servers of an application the same options. */
 export interface AnswerOptions {
@@ -22,27 +23,55 @@ export interface AnswerOptions {
 }
 
 /** The last piece of an answer that was stopped, and of an answer that failed. Both are chunks of the AI SDK. */
-const stopped = { type: "abort" };
+export const stopped = { type: "abort" };
 export const broken = { type: "error", errorText: "The answer broke off." };
 
+/** An append creates a log that is missing, but not with a fencing token. So no writer brings a deleted answer back. */
+const fencingToken = "answer";
+
+/** Whether somebody else has ended or deleted the answer. */
+const isOver = (error: unknown): boolean => isProblem(error, "log-closed", "fenced", "log-not-found");
+
 /**
- * One answer in a log of its own. Each record is a piece, or `null`: the writer's sign of life. The log is closed when the
+ * One answer in a log of its own. Each value is a piece, or `null`: the writer's sign of life. The log is closed when the
  * answer has ended. Anyone may close it, and that is how the writer learns of a stop.
  */
 export class Answer {
   readonly log: Log;
-  readonly #ttlS: number;
+  /** How long the log outlives its last use, s. */
+  readonly ttlS: number;
   readonly #timing: Timing;
 
   constructor(log: Log, { keep = "1d", linger = 100, silence = "20s", patience = "10m" }: AnswerOptions) {
     this.log = log;
-    this.#ttlS = Math.ceil(toMs(keep) / 1_000);
+    this.ttlS = Math.ceil(toMs(keep) / 1_000);
     this.#timing = { lingerMs: toMs(linger), silenceMs: toMs(silence), patienceMs: toMs(patience) };
   }
 
-  /** The settings of a log that expires as an answer does. */
-  get settings(): { readonly contentType: string; readonly ttlS: number } {
-    return { contentType: "application/json", ttlS: this.#ttlS };
+  /** The last part of the log's name. */
+  get id(): string {
+    return this.log.name.slice(this.log.name.lastIndexOf("/") + 1);
+  }
+
+  /**
+   * Creates the log, and returns the number of its first record. That is not 0 if an earlier log with this name has expired.
+   * @param ttlS null: the log stays until it is deleted
+   */
+  async create(ttlS: number | null = this.ttlS): Promise<number> {
+    const state = await this.log.create({ contentType: "application/json", ...(ttlS !== null && { ttlS }) });
+    if (state.fencingToken === null && !state.closed) await this.log.fence(fencingToken);
+    return state.earliest;
+  }
+
+  /** Stores the first pieces of a new answer, before it has a writer. Returns the number of their records. */
+  async prefill(pieces: readonly unknown[]): Promise<number> {
+    const records = pieces.flatMap(recordsOf);
+    // One record is not worth a producer's session.
+    if (records.length === 1) return (await this.log.append(records, { fencingToken })).end;
+    const producer = this.log.producer({ fencingToken });
+    for (const record of records) void producer.append(record);
+    await producer.close();
+    return records.length;
   }
 
   /** Null: the answer never began, or has expired. */
@@ -51,20 +80,24 @@ export class Answer {
   }
 
   writer(): Writer {
-    return new Writer(this.log, this.#timing);
+    return new Writer(this, this.#timing);
   }
 
-  /** Ends the answer, unless it has ended. */
-  async stop(): Promise<void> {
-    // An append alone would create a log that does not exist.
-    if ((await this.state())?.closed === false) await endWith(this.log, stopped);
+  /** Appends the last pieces and closes the log, unless the answer has ended or does not exist. */
+  async endWith(pieces: readonly object[], expectedSeq?: number): Promise<void> {
+    const state = await this.state();
+    if (state?.closed !== false) return;
+    const terms = { close: true, expectedSeq, fencingToken: state.fencingToken ?? undefined };
+    await this.log.append(pieces.flatMap(recordsOf), terms).catch((error: unknown) => {
+      if (!isOver(error)) throw error;
+    });
   }
 
   /** The records from `from` to the answer's end. If the writer is silent for too long, this reader ends the answer for all. */
   async *follow(from: number, signal?: AbortSignal): AsyncGenerator<LogRecord, void, undefined> {
     // The condition protects a living writer from a reader that lags. After a failure, the next tick tries again.
     const watch = (next: number) =>
-      setInterval(() => endWith(this.log, broken, next).catch(() => {}), this.#timing.silenceMs);
+      setInterval(() => this.endWith([broken], next).catch(() => {}), this.#timing.silenceMs);
     let timer = watch(from);
     try {
       for await (const record of this.log.tail({ from, signal })) {
@@ -81,7 +114,9 @@ export class Answer {
   async isRunning(): Promise<boolean> {
     const state = await this.state();
     if (state?.closed !== false) return false;
-    for await (const _ of this.follow(state.tail)) break;
+    const records = this.follow(state.tail);
+    await unlessMissing(records.next());
+    await records.return();
     return (await this.state())?.closed === false;
   }
 }
@@ -94,19 +129,20 @@ interface Timing {
 
 /** Appends the pieces of an answer in batches, and signs of life while there are no pieces. Its methods never throw. */
 export class Writer {
-  readonly #log: Log;
+  readonly #answer: Answer;
   readonly #lost = new AbortController();
   readonly #producer: Producer;
   readonly #beats: ReturnType<typeof setInterval>;
   /** The beats since the last piece. */
   #idleBeats = 0;
   #ending: Promise<void> | null = null;
+  #hasFailed = false;
 
-  constructor(log: Log, { lingerMs, silenceMs, patienceMs }: Timing) {
+  constructor(answer: Answer, { lingerMs, silenceMs, patienceMs }: Timing) {
     // Every second beat without a piece writes a sign of life. So the longest silence is two beats.
     const beatMs = silenceMs / 8;
-    this.#log = log;
-    this.#producer = log.producer({ lingerMs, signal: this.#lost.signal });
+    this.#answer = answer;
+    this.#producer = answer.log.producer({ lingerMs, fencingToken, signal: this.#lost.signal });
     this.#beats = setInterval(() => {
       this.#idleBeats += 1;
       if (this.#idleBeats * beatMs > patienceMs)
@@ -118,6 +154,11 @@ export class Writer {
   /** Is aborted when the log takes no more pieces: the answer was stopped, or has failed. */
   get signal(): AbortSignal {
     return this.#lost.signal;
+  }
+
+  /** Whether the signal was aborted by a failure, and not by a stop. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
   }
 
   /** Adds a piece, and waits until there is room for more. A piece after the answer's end is dropped. */
@@ -140,11 +181,16 @@ export class Writer {
 
   #append(json: unknown): void {
     if (this.#ending !== null) return;
-    this.#producer.append({ json }).catch((error: unknown) => {
-      // The producer would go on after a piece that it can't store, and leave a gap.
+    // The producer would go on after a piece that it can't store, and leave a gap.
+    const giveUp = (error: unknown) => {
       this.#lose(error);
       this.fail(error);
-    });
+    };
+    try {
+      for (const record of recordsOf(json)) this.#producer.append(record).catch(giveUp);
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   async #finish(failure: { readonly reason: unknown } | null): Promise<void> {
@@ -152,41 +198,30 @@ export class Writer {
     try {
       await this.#producer.close();
       if (failure !== null) throw failure.reason;
-      await this.#log.close();
+      await this.#answer.log.close();
     } catch (error) {
       this.#lose(error);
       // If this fails too, a viewer ends the answer.
-      await endWith(this.#log, broken).catch(() => {});
+      await this.#answer.endWith([broken]).catch(() => {});
     }
   }
 
   #lose(error: unknown): void {
-    if (!this.signal.aborted && !isProblem(error, "log-closed"))
-      console.error(`The answer in ${this.#log.name} broke off.`, error);
+    if (this.signal.aborted) return;
+    this.#hasFailed = !isOver(error);
+    if (this.#hasFailed) console.error(`The answer in ${this.#answer.log.name} broke off.`, error);
     // The AI SDK treats any reason but the default one as an error of the model.
     this.#lost.abort();
   }
 }
 
-/** Appends a last piece and closes the log, unless it is closed. */
-async function endWith(log: Log, json: object, expectedSeq?: number): Promise<void> {
-  await log.append({ json }, { close: true, expectedSeq }).catch((error: unknown) => {
-    if (!isProblem(error, "log-closed")) throw error;
-  });
-}
-
-/** Creates a log, and returns the number of its first record. That is not 0 if an earlier log with this name has expired. */
-export async function firstSeqOf(log: Log, settings: Answer["settings"]): Promise<number> {
-  return (await log.create(settings)).earliest;
-}
-
 /** Appends a record only as number `seq`. False: another caller was first. Unlike `created`, this also holds after a retry. */
-export async function claim(log: Log, seq: number, json: unknown): Promise<boolean> {
+export async function claim(log: Log, seq: number, record: RecordInput): Promise<boolean> {
   try {
-    await log.append({ json }, { expectedSeq: seq });
+    await log.append(record, { expectedSeq: seq });
     return true;
   } catch (error) {
-    if (isProblem(error, "sequence-mismatch", "log-closed")) return false;
+    if (isProblem(error, "sequence-mismatch", "log-closed", "log-not-found")) return false;
     throw error;
   }
 }

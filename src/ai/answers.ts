@@ -1,9 +1,8 @@
 import { randomId } from "../client/appending.ts";
-import { isProblem } from "../client/errors.ts";
 import type { Log } from "../client/log.ts";
 import type { Timberline } from "../client/timberline.ts";
-import { Answer, type AnswerOptions, claim, firstSeqOf, unlessMissing, type Writer } from "./answer.ts";
-import { answerHeader, bodyOf, lastLine, placeParameter } from "./events.ts";
+import { Answer, type AnswerOptions, claim, stopped, unlessMissing, type Writer } from "./answer.ts";
+import { busy, eventStream, nothing, positionIn, refusing, resumed } from "./responses.ts";
 
 /** How a server writes answers. */
 export interface AnswersOptions extends AnswerOptions {
@@ -14,10 +13,11 @@ export interface AnswersOptions extends AnswerOptions {
   readonly waitUntil?: (work: Promise<void>) => void;
 }
 
-type Pieces = AsyncIterable<unknown> | ReadableStream<unknown>;
+/** The pieces of an answer, as a model gives them. */
+export type Pieces = AsyncIterable<unknown> | ReadableStream<unknown>;
 
 /**
- * Asks a model, and gives the pieces of its answer: any JSON values but `null`, each up to 1 MiB. Pass the signal on to the
+ * Asks a model, and gives the pieces of its answer: any JSON values but `null`, of any size. Pass the signal on to the
  * model. It is aborted when the answer is stopped or has failed.
  */
 export type AskModel = (abortSignal: AbortSignal) => Pieces | Promise<Pieces>;
@@ -26,13 +26,14 @@ export type AskModel = (abortSignal: AbortSignal) => Pieces | Promise<Pieces>;
 const drainMs = 1_000;
 
 /**
- * The answers of chats, for the routes of your server. A chat has one running answer at most, and any server can show or stop it.
+ * The answers of chats, for a server without the AI SDK; with it, use `chatRoute`. A chat has one running answer at most, and any
+ * server can show or stop it.
  *
- * `chat` is a log's name of at most 222 characters. Whoever gets a response sees that chat, so check the login first. The client's
+ * `chat` is a log's name of at most 222 characters. Whoever gets a response sees that chat, so put the user into it. The client's
  * token needs the actions `read`, `append` and `admin`. If the cluster fails, the methods throw the client's errors.
  * @example
  * const answers = new Answers(client);
- * export const GET = (request: Request) => answers.resume("chats/ann/1", request);
+ * export const GET = (request: Request) => answers.resume(`chats/${userOf(request)}/1`, request);
  */
 export class Answers {
   readonly #client: Timberline;
@@ -47,23 +48,24 @@ export class Answers {
    * Begins the chat's next answer, and responds with its events. The answer goes on if the viewer leaves. While another answer of
    * the chat runs, the response is 409, and `ask` is not called.
    * @example
-   * await answers.start("chats/ann/1", (abortSignal) => toUIMessageStream({ stream: streamText({ model, prompt, abortSignal }).stream }));
+   * await answers.start("chats/ann/1", (abortSignal) => askModel(question, abortSignal));
    */
   start(chat: string, ask: AskModel): Promise<Response> {
-    return refusingBadNames(async () => {
+    return refusing(async () => {
       const id = randomId();
       const answer = this.#answer(chat, id);
-      const [newest] = await Promise.all([this.#newest(chat), answer.log.create(answer.settings)]);
-      const next = newest?.next ?? (await firstSeqOf(this.#list(chat), answer.settings));
+      const [newest] = await Promise.all([this.#newest(chat), answer.create()]);
+      const settings = { contentType: "application/json", ttlS: answer.ttlS };
+      const next = newest?.next ?? (await this.#list(chat).create(settings)).earliest;
       const isBusy = newest !== null && (await this.#answer(chat, newest.id).isRunning());
-      if (isBusy || !(await claim(this.#list(chat), next, id))) {
+      if (isBusy || !(await claim(this.#list(chat), next, { json: id }))) {
         // If this fails, the log expires.
         await answer.log.delete().catch(() => {});
-        return new Response("Another answer in this chat is still running.", { status: 409 });
+        throw busy();
       }
       const work = write(answer.writer(), ask);
       this.#options.waitUntil?.(work);
-      return responseOf(answer, id, 0);
+      return eventStream(answer, 0);
     });
   }
 
@@ -74,11 +76,7 @@ export class Answers {
    * @example await answers.resume("chats/ann/1", request);
    */
   resume(chat: string, request: Request): Promise<Response> {
-    return this.#at(chat, request, async (answer, { id, from, evenIfEnded }) => {
-      const state = await answer.state();
-      if (state === null || (state.closed && !evenIfEnded)) return nothing();
-      return from > state.tail ? noSuchPlace() : responseOf(answer, id, from);
-    });
+    return refusing(async () => resumed(await this.#named(chat, request), positionIn(request)));
   }
 
   /**
@@ -87,28 +85,28 @@ export class Answers {
    * @example await answers.stop("chats/ann/1", request);
    */
   stop(chat: string, request: Request): Promise<Response> {
-    return this.#at(chat, request, (answer) => answer.stop().then(nothing));
+    return refusing(async () => {
+      await (await this.#named(chat, request))?.endWith([stopped]);
+      return nothing();
+    });
   }
 
-  /** Finds the place that a request names, and lets `respond` do the rest. */
-  #at(
-    chat: string,
-    request: Request,
-    respond: (answer: Answer, place: Place) => Promise<Response>,
-  ): Promise<Response> {
-    return refusingBadNames(async () => {
-      const named =
-        request.headers.get("Last-Event-ID") ?? new URL(request.url).searchParams.get(placeParameter);
-      const place = /^(?:newest|([0-9a-f]{24}):(\d{1,15}))$/.exec(named ?? "newest");
-      if (place === null) return noSuchPlace();
-      const id = place[1] ?? (await this.#newest(chat))?.id;
-      if (id === undefined) return nothing();
-      return respond(this.#answer(chat, id), {
-        id,
-        from: Number(place[2] ?? 0),
-        evenIfEnded: named !== null,
-      });
+  /**
+   * Deletes all answers of the chat, and ends a running one. The response is 204.
+   * @example await answers.clear("chats/ann/1");
+   */
+  clear(chat: string): Promise<Response> {
+    return refusing(async () => {
+      await unlessMissing(this.#list(chat).delete());
+      await deleteAnswers(this.#client, chat);
+      return nothing();
     });
+  }
+
+  /** The answer that a request names. Null: the chat has none. */
+  async #named(chat: string, request: Request): Promise<Answer | null> {
+    const id = positionIn(request).id ?? (await this.#newest(chat))?.id;
+    return id === undefined ? null : this.#answer(chat, id);
   }
 
   /** The id of the chat's newest answer, and the next number in its list. Null: the chat has no answer. */
@@ -124,29 +122,23 @@ export class Answers {
   }
 
   #answer(chat: string, id: string): Answer {
-    return new Answer(this.#client.log(`${chat}/answers/${id}`), this.#options);
+    return answerOf(this.#client, chat, id, this.#options);
   }
 }
 
-interface Place {
-  readonly id: string;
-  readonly from: number;
-  readonly evenIfEnded: boolean;
+export function answerOf(client: Timberline, chat: string, id: string, options: AnswerOptions): Answer {
+  return new Answer(client.log(`${chat}/answers/${id}`), options);
 }
 
-const nothing = (): Response => new Response(null, { status: 204, headers: { "Cache-Control": "no-store" } });
-const noSuchPlace = (): Response => new Response("This is not the id of an event.", { status: 400 });
-
-/** A chat's name often comes from a browser. So a name that is not valid is the request's fault. */
-function refusingBadNames(respond: () => Promise<Response>): Promise<Response> {
-  return respond().catch((error: unknown) => {
-    if (isProblem(error, "invalid-request")) return new Response(error.problem.detail, { status: 400 });
-    throw error;
-  });
+export async function deleteAnswers(client: Timberline, chat: string): Promise<void> {
+  const prefix = `${chat}/answers/`;
+  // The name of another chat may begin with this prefix.
+  for await (const { name } of client.logs({ prefix }))
+    if (/^[0-9a-f]{24}$/.test(name.slice(prefix.length))) await unlessMissing(client.log(name).delete());
 }
 
 /** Writes a model's answer to its end. It never throws. */
-async function write(writer: Writer, ask: AskModel): Promise<void> {
+export async function write(writer: Writer, ask: AskModel): Promise<void> {
   let drainsUntil: number | undefined;
   try {
     for await (const piece of await ask(writer.signal)) {
@@ -159,24 +151,4 @@ async function write(writer: Writer, ask: AskModel): Promise<void> {
     writer.fail(error);
   }
   await writer.end();
-}
-
-function responseOf(answer: Answer, id: string, from: number): Response {
-  async function* events(signal: AbortSignal): AsyncGenerator<string, void, undefined> {
-    // Some servers send the headers only with the first bytes.
-    yield `id: ${id}:${from}\n\n`;
-    for await (const { seq, json } of answer.follow(from, signal))
-      yield `id: ${id}:${seq + 1}\n${json === null ? "" : `data: ${JSON.stringify(json)}\n`}\n`;
-    yield `${lastLine}\n\n`;
-  }
-  return new Response(bodyOf(events), {
-    headers: {
-      "Content-Type": "text/event-stream",
-      // These two keep proxies from holding events back.
-      "Cache-Control": "no-store, no-transform",
-      "X-Accel-Buffering": "no",
-      [answerHeader]: id,
-      "Access-Control-Expose-Headers": answerHeader,
-    },
-  });
 }

@@ -1,13 +1,29 @@
 /**
- * What `Answers` and `resumableTransport` agree on. An answer travels as server-sent events in the format of the AI SDK. The id
+ * What the server and `resumableTransport` agree on. An answer travels as server-sent events in the format of the AI SDK. The id
  * of each event is a place: `ANSWER:SEQ`, the answer's id and the number of its next record.
  */
+import type { ChatMessage } from "./messages.ts";
 
-/** The header of a response that has the answer's id. */
+/** The header of a response that has the place where its events begin. */
 export const answerHeader = "Timberline-Answer";
 
 /** The parameter of a URL that asks for a place, or for `newest`: the chat's newest answer, even if it has ended. */
 export const placeParameter = "answer";
+
+/** The parameter of a URL that makes a request one about the chat's messages, and not about an answer. */
+export const messagesParameter = "messages";
+
+/** The parameter of a URL that has the version of the last message that the page was loaded with. */
+export const lastParameter = "last";
+
+/** `ID:HASH`, with the 32-bit FNV-1a of the message's parts and metadata. Empty: there is no message. */
+export function versionOf(message: ChatMessage | undefined): string {
+  if (message === undefined) return "";
+  const text = JSON.stringify([message.parts, message.metadata]);
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+  return `${message.id}:${hash >>> 0}`;
+}
 
 /** The line that follows an answer's last piece. A stream that ends without it was cut off. */
 export const lastLine = "data: [DONE]";

@@ -3,6 +3,14 @@
  * @module timberline/ai
  */
 export type { AnswerOptions } from "./answer.ts";
-export { Answers, type AnswersOptions, type AskModel } from "./answers.ts";
-export { type ResumableStreamStore, resumableStreamStore, type StoreOptions } from "./store.ts";
+export { Answers, type AnswersOptions, type AskModel, type Pieces } from "./answers.ts";
+export type { ChatOptions } from "./chat.ts";
+export type { ChatMessage } from "./messages.ts";
+export { type ChatRoute, type ChatRouteOptions, type ChatTurn, chatRoute } from "./route.ts";
+export {
+  type ResumableStreamStore,
+  resumableStreamStore,
+  type StoreOptions,
+  type StreamSource,
+} from "./store.ts";
 export { type ResumableOptions, resumableTransport } from "./transport.ts";

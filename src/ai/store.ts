@@ -1,18 +1,18 @@
+import { within } from "../client/pause.ts";
 import type { Timberline } from "../client/timberline.ts";
-import { Answer, type AnswerOptions, broken, claim, firstSeqOf, type Writer } from "./answer.ts";
+import { Answer, type AnswerOptions, broken, claim, stopped, type Writer } from "./answer.ts";
+import { valuesIn } from "./fragments.ts";
 
 /** Where a store keeps its streams, and how. */
 export interface StoreOptions extends AnswerOptions {
   /** A stream's log has this prefix, then `stream-`, then the stream's id. @default "streams/" */
   readonly prefix?: string;
-  /**
-   * Called if a stream that this store writes was stopped or has failed. Abort the model's call here.
-   * @default the model goes on, and its pieces are dropped
-   */
-  readonly onStop?: (streamId: string) => void;
 }
 
-/** The options that `createResumableStreamContext` of `resumable-stream/generic` needs instead of Redis, and `stop`. */
+/** Asks a model. The signal is aborted when the stream is stopped or has failed. */
+export type StreamSource = (signal: AbortSignal) => ReadableStream<string> | Promise<ReadableStream<string>>;
+
+/** The options that `createResumableStreamContext` of `resumable-stream/generic` needs instead of Redis, and `source` and `stop`. */
 export interface ResumableStreamStore {
   readonly publisher: {
     connect(): Promise<void>;
@@ -26,6 +26,12 @@ export interface ResumableStreamStore {
     subscribe(channel: string, callback: (message: string) => void): Promise<void>;
     unsubscribe(channel: string): Promise<void>;
   };
+  /**
+   * Makes the function that the package calls for a new stream. Always use it: the package does not handle a stream that fails.
+   * Node would end with an unhandled rejection, and the viewers would not be told.
+   * @example await context.resumableStream(id, store.source(id, (signal) => ask(signal)));
+   */
+  source(streamId: string, ask: StreamSource): () => ReadableStream<string>;
   /** Ends a stream for all its viewers, from any server. It does nothing if the stream has ended, or does not exist. */
   stop(streamId: string): Promise<void>;
 }
@@ -36,7 +42,12 @@ export interface ResumableStreamStore {
  */
 export function resumableStreamStore(client: Timberline, options: StoreOptions = {}): ResumableStreamStore {
   const store = new Store(client, options);
-  return { publisher: store, subscriber: store, stop: (streamId) => store.answer(streamId).stop() };
+  return {
+    publisher: store,
+    subscriber: store,
+    source: (streamId, ask) => () => store.source(streamId, ask),
+    stop: (streamId) => store.answer(streamId).endWith([stopped]),
+  };
 }
 
 /** The package's value for a stream that has ended, and its message that ends a viewer's stream. */
@@ -67,6 +78,36 @@ class Store {
     const { prefix = "streams/" } = this.#options;
     // An id may begin with `_` or `-`, but a part of a log's name may not.
     return new Answer(this.#client.log(`${prefix}stream-${streamId}`), this.#options);
+  }
+
+  /** The model's stream. It never fails, and ends as soon as the writer does. */
+  source(streamId: string, ask: StreamSource): ReadableStream<string> {
+    const writer = this.#writers.get(streamId);
+    if (writer === undefined) throw new Error(`This store does not write the stream ${streamId}.`);
+    const reader = (async () => (await ask(writer.signal)).getReader())();
+    const read = async () => (await reader).read();
+    let last = "";
+    return new ReadableStream(
+      {
+        async pull(controller) {
+          try {
+            const { done, value } = await within(read(), writer.signal);
+            if (done) return controller.close();
+            last = value;
+            controller.enqueue(value);
+          } catch (error) {
+            writer.fail(error);
+            await writer.end();
+            reader.then((source) => source.cancel()).catch(() => {});
+            for (const event of lastEvents(last, writer.hasFailed ? broken : stopped))
+              controller.enqueue(event);
+            controller.close();
+          }
+        },
+      },
+      // Without reading ahead, all pieces before a failure have reached the writer.
+      { highWaterMark: 0 },
+    );
   }
 
   async connect(): Promise<void> {}
@@ -100,10 +141,7 @@ class Store {
       throw new Error(`The stream ${id} exists already.`);
     const writer = this.answer(id).writer();
     this.#writers.set(id, writer);
-    writer.signal.addEventListener("abort", () => {
-      this.#writers.delete(id);
-      this.#options.onStop?.(id);
-    });
+    writer.signal.addEventListener("abort", () => this.#writers.delete(id));
     send(JSON.stringify({ listenerId: id }));
   }
 
@@ -124,8 +162,8 @@ class Store {
   }
 
   async #claim(streamId: string): Promise<boolean> {
-    const { log, settings } = this.answer(streamId);
-    return claim(log, await firstSeqOf(log, settings), null);
+    const answer = this.answer(streamId);
+    return claim(answer.log, await answer.create(), { json: null });
   }
 }
 
@@ -149,23 +187,24 @@ async function show(answer: Answer, { send, left }: Viewer, skip: number): Promi
   let length = 0;
   try {
     const first = (await answer.state())?.earliest ?? 0;
-    for await (const { json } of answer.follow(first, left.signal)) {
+    for await (const { json } of valuesIn(answer.follow(first, left.signal))) {
       if (typeof json === "string") {
         if (length + json.length > skip) send(json.slice(Math.max(0, skip - length)));
         length += json.length;
         last = json;
-      } else if (json !== null) sendEnd(json);
+      } else if (json !== null) lastEvents(last, json).forEach(send);
     }
   } catch (error) {
     if (left.signal.aborted) return;
     console.error(`The stream in ${answer.log.name} can't be read.`, error);
-    sendEnd(broken);
+    lastEvents(last, broken).forEach(send);
   }
   send(doneMessage);
+}
 
-  /** The package can't make a viewer's stream fail. But the events of the AI SDK can say why they end. */
-  function sendEnd(piece: unknown): void {
-    if (last.startsWith('data: {"type":') && last.endsWith("\n\n"))
-      send(`data: ${JSON.stringify(piece)}\n\n`);
-  }
+/** The package can't make a viewer's stream fail. But if `last` is an event of the AI SDK, one more can say why the stream ends. */
+function lastEvents(last: string, piece: unknown): string[] {
+  return last.startsWith('data: {"type":') && last.endsWith("\n\n")
+    ? [`data: ${JSON.stringify(piece)}\n\n`]
+    : [];
 }

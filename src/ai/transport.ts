@@ -1,20 +1,29 @@
 import { piecesOf } from "../client/failure.ts";
 import { backoffMs, pause, whenAborted, within } from "../client/pause.ts";
-import { answerHeader, bodyOf, lastLine, placeParameter } from "./events.ts";
+import {
+  answerHeader,
+  bodyOf,
+  lastLine,
+  lastParameter,
+  messagesParameter,
+  placeParameter,
+  versionOf,
+} from "./events.ts";
+import type { ChatMessage } from "./messages.ts";
 
 type HeaderValues = Record<string, string> | Headers;
 type MaybeLater<T> = T | PromiseLike<T>;
 
 /** What `resumableTransport` takes in addition to the options of the transport's class. */
 export interface ResumableOptions {
-  /** The address of one chat. Its route answers `POST` with `Answers.start`, `GET` with `resume`, and `DELETE` with `stop`. */
+  /** The address of a `chatRoute`, with the `id` of one chat. */
   readonly api: string;
   /**
-   * The messages that the page begins with. If they don't end with an answer, the newest answer is shown even if it has ended. It
-   * may have ended while the page was loading, or its writer may have died before it saved the answer.
+   * The messages that the page begins with, as the route gave them. With them the route can tell whether an answer has ended while
+   * the page was loading, and whether the page is out of date.
    * @default only a running answer is shown
    */
-  readonly messages?: readonly { readonly role: string }[];
+  readonly messages?: readonly ChatMessage[];
   /** As for the transport's class. A function is also called for each stop and each new connection. @default none */
   readonly headers?: MaybeLater<HeaderValues> | (() => MaybeLater<HeaderValues>);
   /** Sends the requests. @default the global fetch */
@@ -26,13 +35,13 @@ export interface ResumableOptions {
  * lost connection it goes on with the next piece.
  *
  * Its method `stop` ends the answer for all viewers, and throws if the server can't be reached. The `stop` of `useChat` can't do
- * that, because it is also called when a component is removed.
+ * that, because it is also called when a component is removed. Its method `clear` deletes the chat on the server, and throws too.
  * @example const transport = resumableTransport(DefaultChatTransport, { api: "/api/chat?id=1" });
  */
 export function resumableTransport<Class extends new (options: never) => object>(
   Transport: Class,
   options: ConstructorParameters<Class>[0] & ResumableOptions,
-): InstanceType<Class> & { readonly stop: () => Promise<void> } {
+): InstanceType<Class> & { readonly stop: () => Promise<void>; readonly clear: () => Promise<void> } {
   const viewer = new Viewer(options);
   const { api } = options;
   const all = {
@@ -42,7 +51,10 @@ export function resumableTransport<Class extends new (options: never) => object>
     // assistant-ui resumes only if this storage has an id. It always has one, because only the server knows what is running.
     resumable: { resumeApi: api, storage: { getStreamId: () => api, setStreamId() {}, clear() {} } },
   };
-  return Object.assign(new Transport(all as never) as InstanceType<Class>, { stop: () => viewer.stop() });
+  return Object.assign(new Transport(all as never) as InstanceType<Class>, {
+    stop: () => viewer.stop(),
+    clear: () => viewer.clear(),
+  });
 }
 
 /** A connection without bytes for this long is lost, ms. The server passes on the writer's signs of life. */
@@ -62,20 +74,22 @@ interface Shown {
 /** The requests of a page about one chat. */
 class Viewer {
   readonly #options: ResumableOptions;
-  #lacksAnswer: boolean;
+  /** Tells the server what the page was loaded with. */
+  readonly #loaded: string;
   /** The last answer. It is a promise, so that a stop waits for a request that is under way. */
   #shown: Promise<Shown | null> = Promise.resolve(null);
 
   constructor(options: ResumableOptions) {
     this.#options = options;
-    this.#lacksAnswer = options.messages !== undefined && options.messages.at(-1)?.role !== "assistant";
+    const { messages } = options;
+    this.#loaded = messages ? `${lastParameter}=${encodeURIComponent(versionOf(messages.at(-1)))}` : "";
   }
 
   /** Sends a request of the transport. If the response has an answer, its body outlasts lost connections. */
   async fetch(url: string, init: RequestInit): Promise<Response> {
     const signal = init.signal ?? new AbortController().signal;
     const before = this.#shown;
-    const asked = init.method === "POST" ? this.#ask(url, init, before) : this.#look(url, init);
+    const asked = init.method === "POST" ? this.#ask(url, init, before) : this.#look(url, init, before);
     const found = asked.then((response) => shownIn(response, init));
     this.#shown = found.then((shown) => shown ?? before).catch(() => before);
     const shown = await within(found, signal);
@@ -90,6 +104,12 @@ class Viewer {
     await this.#stop(await this.#shown);
   }
 
+  async clear(): Promise<void> {
+    const response = await this.#sendAgain(await this.#shown, { method: "DELETE" }, messagesParameter);
+    if (!response.ok)
+      throw new Error(`The chat was not cleared: ${response.status} ${await response.text()}`);
+  }
+
   async #stop(shown: Shown | null): Promise<void> {
     const response = await this.#sendAgain(shown, { method: "DELETE" });
     if (!response.ok)
@@ -102,11 +122,15 @@ class Viewer {
     // If this fails, the server refuses the question.
     if (shown?.isComplete === false) await this.#stop(shown).catch(() => {});
     init.signal?.throwIfAborted();
-    return this.#send(url, init);
+    return this.#send(withQuery(withQuery(url, this.#loaded), shown === null ? "" : placeQuery(shown)), init);
   }
 
-  #look(url: string, init: RequestInit): Promise<Response> {
-    return this.#send(this.#lacksAnswer ? this.#url("newest") : url, init);
+  /** Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even if it has ended. */
+  async #look(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
+    const shown = await before;
+    if (shown?.isComplete === true) return this.#send(url, init);
+    const query = shown === null ? this.#loaded : placeQuery(shown).replace(/\d+$/, "0");
+    return this.#send(withQuery(url, query), init);
   }
 
   /** Whole events up to the answer's end, over as many connections as needed. */
@@ -136,16 +160,15 @@ class Viewer {
         throw new TypeError("The network has lost the answer.", { cause: failure });
       await pause(backoffMs(attempt), signal);
     }
-    this.#lacksAnswer = false;
   }
 
   /** Sends a request about a shown answer, with the login of the first request, if there was one. A token in it may need to be renewed. */
-  async #sendAgain(shown: Shown | null, init: RequestInit): Promise<Response> {
+  async #sendAgain(shown: Shown | null, init: RequestInit, query = placeQuery(shown)): Promise<Response> {
     const { headers: given } = this.#options;
     const headers = new Headers(shown?.request.headers);
     const fresh = typeof given === "function" ? given() : shown === null ? given : undefined;
     for (const [name, value] of new Headers(await fresh)) headers.set(name, value);
-    const url = this.#url(shown?.place ?? "newest");
+    const url = withQuery(this.#options.api, query);
     return this.#send(url, { ...shown?.request, headers, ...init });
   }
 
@@ -162,20 +185,19 @@ class Viewer {
       clearTimeout(timer);
     }
   }
-
-  #url(place: string): string {
-    const { api } = this.#options;
-    return `${api}${api.includes("?") ? "&" : "?"}${placeParameter}=${place}`;
-  }
 }
+
+const placeQuery = (shown: Shown | null): string => `${placeParameter}=${shown?.place ?? "newest"}`;
+const withQuery = (url: string, query: string): string =>
+  query === "" ? url : `${url}${url.includes("?") ? "&" : "?"}${query}`;
 
 function shownIn(response: Response, init: RequestInit): Shown | null {
   const request = { ...init, body: null, signal: null };
-  const id = response.headers.get(answerHeader);
-  return id === null ? null : { place: `${id}:0`, isComplete: false, request };
+  const place = response.headers.get(answerHeader);
+  return place === null ? null : { place, isComplete: false, request };
 }
 
-/** Whether another attempt would get the same status. 204 means that the answer has expired. */
+/** Whether another attempt would get the same status. 204 means that the answer was deleted. */
 const isFinal = (status: number): boolean => status > 200 && status < 500 && status !== 408 && status !== 429;
 
 /** The whole events of one connection. It notes in `shown` how far they reach. */

@@ -4,7 +4,6 @@ import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   Answers,
   type AnswersOptions,
-  type ResumableOptions,
   resumableStreamStore,
   resumableTransport,
   type StoreOptions,
@@ -28,7 +27,7 @@ const mute = { silence: "1h" } as const;
 const hasty = { silence: 200 };
 
 const request = (query = "", headers = {}) => new Request(`http://app.test/chat?${query}`, { headers });
-const idOf = (response: Response) => response.headers.get("Timberline-Answer");
+const idOf = (response: Response) => response.headers.get("Timberline-Answer")?.split(":")[0];
 const namesBelow = async (prefix: string) =>
   (await Array.fromAsync(client.logs({ prefix }))).map(({ name }) => name);
 
@@ -177,7 +176,6 @@ describe("Answers", () => {
 
   test.for([
     ["a model that throws", (model: FakeModel<unknown>) => model.fail(new Error("secret"))],
-    ["a piece that is too large", (model: FakeModel<unknown>) => model.say("x".repeat(1_100_000), "after")],
     ["a piece that is not JSON", (model: FakeModel<unknown>) => model.say(1n, "after")],
   ] as const)("%s ends the answer with an error, and leaves no gap", async ([name, fault]) => {
     const reported = reports();
@@ -187,6 +185,28 @@ describe("Answers", () => {
     fault(model);
     expect(await piecesOf(response)).toEqual(["half", broken]);
     expect(reported).toHaveBeenCalledOnce();
+  });
+
+  test.for([
+    ["halves-of-an-emoji", ["\ud83d", { "\ude00": "\ude00" }]],
+    ["large", ["€".repeat(700_000), `x${'😀"'.repeat(120_000)}`]],
+    ["deep", [JSON.parse("[".repeat(200) + "]".repeat(200))]],
+  ] as const)("pieces that no record takes arrive whole: %s", async ([name, pieces]) => {
+    const { model, response } = await begin(name);
+    model.say(...pieces, "after");
+    model.end();
+    expect(await piecesOf(response)).toEqual([...pieces, "after"]);
+  });
+
+  test("clearing deletes the answers of only that chat, and a running writer brings none back", async () => {
+    const works: Promise<void>[] = [];
+    const { model, answers } = await begin("gone", { waitUntil: (work) => works.push(work) });
+    const other = await begin("gone/answers");
+    other.model.end();
+    await answers.clear("gone");
+    model.say("late");
+    await Promise.all(works);
+    expect(await namesBelow("gone/")).toEqual(["gone/answers/answers", other.log]);
   });
 
   test("a model that hangs is aborted", async () => {
@@ -231,16 +251,11 @@ describe("resumableTransport", () => {
   type Network = (request: Request, serve: () => Promise<Response>) => Promise<Response>;
 
   /** A transport whose requests reach `Answers` through `network`. */
-  function connect(
-    chat: string,
-    network: Network = (_, serve) => serve(),
-    more: Partial<ResumableOptions> = {},
-  ) {
+  function connect(chat: string, network: Network = (_, serve) => serve()) {
     const model = new FakeModel<UIMessageChunk>();
     const answers = new Answers(client);
     let token = 0;
     const transport = resumableTransport(DefaultChatTransport, {
-      ...more,
       api: "http://app.test/chat",
       headers: () => ({ Authorization: `Bearer ${token}` }),
       fetch: (url: string | URL | Request, init?: RequestInit) => {
@@ -344,20 +359,6 @@ describe("resumableTransport", () => {
     expect(viewer && (await Array.fromAsync(viewer))).toEqual([stopped]);
     expect(await Array.fromAsync(second)).toEqual([delta("new")]);
   });
-
-  test("a page whose messages lack the answer gets it once, although it has ended", async () => {
-    const { model, send } = connect("missed");
-    const stream = await send();
-    model.say(delta("whole"));
-    model.end();
-    await Array.fromAsync(stream);
-    const pageWith = (role: string) => connect("missed", undefined, { messages: [{ role }] }).transport;
-    expect(await pageWith("assistant").reconnectToStream({ chatId: "missed" })).toBeNull();
-    const page = pageWith("user");
-    const resumed = await page.reconnectToStream({ chatId: "missed" });
-    expect(resumed && (await Array.fromAsync(resumed))).toEqual([delta("whole")]);
-    expect(await page.reconnectToStream({ chatId: "missed" })).toBeNull();
-  });
 });
 
 describe("resumableStreamStore", () => {
@@ -413,6 +414,38 @@ describe("resumableStreamStore", () => {
       await expect.poll(() => contextOf().hasExistingStream("again")).toBe("DONE");
       await client.log("streams/stream-again").delete();
     }
+  });
+
+  test("a viewer gets halves of an emoji, and a piece that is larger than a record", async () => {
+    const model = new FakeModel<string>();
+    await contextOf().createNewResumableStream("any", () => model.ask(never));
+    const viewer = await contextOf().resumeExistingStream("any");
+    const pieces = ["ab", "\ud83d", "\ude00", "cd".repeat(600_000)];
+    model.say(...pieces);
+    model.end();
+    expect(await textOf(viewer)).toBe(pieces.join(""));
+  });
+
+  // Like a `fetch`, the fake model fails when it is aborted. Vitest fails the run at an unhandled rejection.
+  test.for([
+    ["stopped", stopped],
+    ["broken", broken],
+  ] as const)("a source that is %s ends for its own request and for each viewer", async ([id, end]) => {
+    const reported = reports();
+    const model = new FakeModel<string>();
+    const store = resumableStreamStore(client, { silence: 400 });
+    const context = createResumableStreamContext({ waitUntil: null, ...store });
+    const own = await context.resumableStream(id, store.source(id, model.ask));
+    const viewer = await contextOf().resumeExistingStream(id);
+    const first = 'data: {"type":"start"}\n\n';
+    model.say(first);
+    await expect.poll(() => piecesIn(client, `streams/stream-${id}`)).toEqual([first]);
+    if (end === stopped) await resumableStreamStore(client).stop(id);
+    else model.fail(new Error("secret"));
+    for (const stream of [own, viewer])
+      expect(await textOf(stream)).toBe(`${first}data: ${JSON.stringify(end)}\n\n`);
+    await model.untilAborted();
+    expect(reported).toHaveBeenCalledTimes(end === stopped ? 0 : 1);
   });
 
   test("a stream of plain text whose writer is dead ends with nothing added", async () => {

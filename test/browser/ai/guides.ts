@@ -26,11 +26,11 @@ export async function buildGuides(directory: string, clusterUrl: string): Promis
       nodePaths: [join(root, "node_modules")],
     });
   const server = `
-    import { loadMessages } from "./token-streams/app.ts";
+    import { chats } from "./token-streams/chats.ts";
     import * as chat from "./token-streams/route.ts";
     import * as stream from "./resumable-stream/route.ts";
     import { serve } from "${here}/server.ts";
-    serve({ "/api/chat": chat, "/api/stream": stream }, loadMessages);`;
+    serve({ "/api/chat": chat, "/api/stream": stream }, (id) => chats.messages("guest", id));`;
   const page = `
     import { Chat } from "./token-streams/chat.tsx";
     import { useResumableRuntime } from "./assistant-ui/runtime.ts";

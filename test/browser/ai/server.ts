@@ -15,13 +15,14 @@ export function serve(
     const { method = "GET" } = incoming;
     const url = new URL(incoming.url ?? "", "http://app.test");
     const body = method === "POST" ? await text(incoming) : null;
+    const headers = { "Content-Type": incoming.headers["content-type"] ?? "" };
     const handle = routes[url.pathname]?.[method];
-    if (handle !== undefined) return handle(new Request(url, { method, body }));
+    if (handle !== undefined) return handle(new Request(url, { method, body, headers }));
     if (url.pathname === "/page.js")
       return new Response(readFileSync("page.js"), {
         headers: { "Content-Type": "text/javascript", "Cache-Control": "max-age=600" },
       });
-    const saved = JSON.stringify(await load(`chats/user-guest/chat-${url.searchParams.get("id")}`));
+    const saved = JSON.stringify(await load(String(url.searchParams.get("id"))));
     const page = `<!doctype html><link rel="icon" href="data:,"><main></main>
       <script id="saved" type="application/json">${saved}</script><script type="module" src="page.js"></script>`;
     return new Response(page, { headers: { "Content-Type": "text/html" } });

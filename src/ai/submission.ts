@@ -1,0 +1,73 @@
+/** What a page posts, and how much of it gets into the history. */
+import { type ChatMessage, withToolResults } from "./messages.ts";
+import { Refusal } from "./responses.ts";
+
+/** The body that the AI SDK's transport posts. */
+export interface Submission {
+  readonly messages: readonly ChatMessage[];
+  readonly [field: string]: unknown;
+}
+
+export async function submissionIn(request: Request): Promise<Submission> {
+  // A form on another site can send the user's cookies, but not this type.
+  if (!/^application\/json\b/i.test(request.headers.get("Content-Type") ?? ""))
+    throw new Refusal(415, "The body must have the type application/json.");
+  const body = await request.json().catch(() => null);
+  const messages: unknown = body?.messages;
+  if (!Array.isArray(messages) || messages.length === 0 || !messages.every(isMessage))
+    throw new Refusal(400, "The body needs `messages`: a list of the AI SDK's UI messages.");
+  return body;
+}
+
+function isMessage(message: Partial<ChatMessage> | null): boolean {
+  const { id, role, parts } = message ?? {};
+  const hasParts = Array.isArray(parts) && parts.every((part) => typeof part?.type === "string");
+  if (typeof id !== "string" || !hasParts) return false;
+  return role === "user" ? parts.every(isOfQuestion) : role === "assistant" || role === "system";
+}
+
+/** A bad part would stay in the history, and fail each later answer. */
+function isOfQuestion({ type, text, url, mediaType, providerReference }: Record<string, unknown>): boolean {
+  if (type === "file")
+    return typeof mediaType === "string" && (!!providerReference || URL.canParse(String(url)));
+  return type === "text" ? typeof text === "string" : String(type).startsWith("data-");
+}
+
+const stale = (): Refusal => new Refusal(409, "This chat has changed in another tab. Load the page again.");
+
+/**
+ * The messages that the model answers. They end with a question, or with the assistant's message that goes on after a tool.
+ * Unchanged messages keep their identity.
+ * @param isCurrent whether the page has seen all stored messages. Only then has it left out messages on purpose, for an edit
+ */
+export function merged(
+  stored: readonly ChatMessage[],
+  sent: readonly ChatMessage[],
+  isCurrent: boolean,
+): ChatMessage[] {
+  const sentById = new Map(sent.map((message) => [message.id, message]));
+  const all = stored.map((message) => withToolResults(message, sentById.get(message.id)));
+  const indexes = new Map(stored.map(({ id }, i) => [id, i]));
+  const knownAt = sent.findLastIndex(({ id }) => indexes.has(id));
+  const known = sent[knownAt];
+  const index = (known && indexes.get(known.id)) ?? -1;
+
+  const questions = sent.slice(
+    Math.max(
+      knownAt,
+      sent.findLastIndex(({ role }) => role !== "user"),
+    ) + 1,
+  );
+  if (questions.length > 0) return [...(isCurrent ? all.slice(0, index + 1) : all), ...questions];
+
+  const own = stored[index];
+  if (known === undefined || known !== sent.at(-1) || known.role !== own?.role) throw stale();
+  const later = stored.slice(index + 1);
+  if (known.role === "user") {
+    if (!isCurrent && later.some(({ role }) => role === "user")) throw stale();
+    return [...all.slice(0, index), known];
+  }
+  // Each tab that shows a tool's call posts a result. Only the first one goes on.
+  if (later.length > 0 || known.parts.length < own.parts.length) throw stale();
+  return all;
+}
