@@ -45,4 +45,9 @@ test("an answer that is stopped ends for each page", async () => {
   // No answer is running.
   const id = new URL(page.url()).searchParams.get("chat");
   expect(await page.evaluate(async (url) => (await fetch(url)).status, `chats/${id}`)).toBe(204);
+  // Only its owner finds it.
+  for (const [user, status] of Object.entries({ ann: 200, bob: 204 })) {
+    const headers = { Authorization: `Basic ${btoa(`${user}:secret`)}` };
+    expect((await fetch(`${site.url}/chats/${id}?answer=newest`, { headers })).status).toBe(status);
+  }
 });

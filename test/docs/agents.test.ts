@@ -43,10 +43,10 @@ const entry = `
   logs.read = async function* (options) {
     const records = await Array.fromAsync(read.call(this, options));
     yield* records;
-    if (this.name === "agents/late" && records.length === 0)
+    if (this.name === "agents/guest/late" && records.length === 0)
       await this.append({ json: { type: "question", id: "1", text: "Why?" } });
   };
-  const agentOf = (c) => getAgentByName(c.env.ASSISTANTS, c.req.param("name"));
+  const agentOf = (c) => getAgentByName(c.env.ASSISTANTS, "guest/" + c.req.param("name"));
   app.put("/crash/:name", async (c) => c.json(await (await agentOf(c)).crash().catch(() => null)));
   app.put("/run/:name", async (c) => c.json(await (await agentOf(c)).runAgain()));
   export default strictWorker(app, {});`;
@@ -54,7 +54,7 @@ const entry = `
 /** The requests of the agents to the model and the tool that no test has taken yet. */
 const waiting: { readonly agent: string; readonly key: string; readonly response: ServerResponse }[] = [];
 const model = createServer(({ url = "" }, response) => {
-  const [agent = "", key = ""] = url.slice(1).split("?");
+  const [agent = "", key = ""] = url.slice("/guest/".length).split("?");
   waiting.push({ agent, key, response });
 });
 let runtime: Runtime;
@@ -105,7 +105,7 @@ async function say(agent: string, ...values: readonly unknown[]): Promise<void> 
   for (const value of values) (await nextRequest(agent)).answer(value);
 }
 
-const logOf = (agent: string) => new Timberline({ url: `${runtime.url}/log` }).log(`agents/${agent}`);
+const logOf = (agent: string) => new Timberline({ url: `${runtime.url}/log` }).log(`agents/guest/${agent}`);
 
 /** What a viewer sees from `from` on, up to the event `last`. */
 async function watch(agent: string, last: object, from = 0): Promise<readonly unknown[]> {
@@ -146,7 +146,7 @@ test.concurrent("an agent that crashes in a tool calls it with the same key, and
   // This request only wakes the agent sooner.
   await ask("calling", "1");
   const second = await nextRequest("calling");
-  expect([first.key, second.key]).toEqual(["agents/calling:3", "agents/calling:3"]);
+  expect([first.key, second.key]).toEqual(["agents/guest/calling:3", "agents/guest/calling:3"]);
   second.answer("sunny");
   await say("calling", null, call);
   expect(await watch("calling", question("2"))).toEqual([
@@ -194,4 +194,9 @@ test.concurrent("a run fails after three broken turns, and a fork tries again wi
   // A caller may repeat its request.
   await fork();
   expect((await logOf("source").describe()).tail).toBe(8);
+});
+
+test.concurrent("a user can't watch the agents of another one", async () => {
+  const log = new Timberline({ url: `${runtime.url}/log` }).log("agents/other/source");
+  await expect(log.page()).rejects.toMatchObject({ problem: { status: 403 } });
 });

@@ -3,6 +3,7 @@ import { Hono } from "hono";
 import { basicAuth } from "hono/basic-auth";
 import { auth } from "hono/utils/basic-auth";
 import { timingSafeEqual } from "hono/utils/buffer";
+import { sha256 } from "hono/utils/crypto";
 import { client, timberline } from "timberline";
 import type { Log } from "timberline/client";
 import { emptyRoom, type Message, type Room, roomAfter } from "./room.ts";
@@ -32,7 +33,9 @@ const nameOf = (request: Request): string => auth(request)?.username ?? "";
 // The page can only read the log. So it is the Worker that says who wrote a message.
 app.put("/messages/:id", async (c) => {
   const message = { name: nameOf(c.req.raw), text: await c.req.text() };
-  const { end } = await room.append({ json: message }, { id: `message-${c.req.param("id")}` });
+  // With the name in the id, nobody can suppress another's message by using its id first.
+  const id = `message-${await sha256(message.name)}-${c.req.param("id")}`;
+  const { end } = await room.append({ json: message }, { id });
   if (end >= nextSnapshot) c.executionCtx.waitUntil(saveRoom(end));
   return c.body(null, 204);
 });

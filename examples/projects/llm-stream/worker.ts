@@ -1,7 +1,9 @@
 /** Answers of a model that survive the page that shows them: their text is in a log, and not in a connection. */
-import { Hono } from "hono";
+import { type Context, Hono } from "hono";
 import { basicAuth } from "hono/basic-auth";
+import { auth } from "hono/utils/basic-auth";
 import { timingSafeEqual } from "hono/utils/buffer";
+import { sha256 } from "hono/utils/crypto";
 import { client } from "timberline";
 import { Answers } from "timberline/ai";
 import type { Writer } from "./writer.ts";
@@ -26,13 +28,18 @@ const login = basicAuth({
 });
 app.use((c, next) => (c.env.LOCAL === "on" ? next() : login(c, next)));
 
+/** The name has the user in it, so a guessed id reaches nobody else's chat. The hash makes any user fit into a log's name. */
+async function chatOf(c: Context): Promise<string> {
+  return `chats/${await sha256(auth(c.req.raw)?.username ?? "")}/${c.req.param("id")}`;
+}
+
 app.post("/chats/:id", async (c) => {
-  const chat = `chats/${c.req.param("id")}`;
+  const chat = await chatOf(c);
   const hasBegun = await c.env.WRITERS.getByName(chat).begin(chat, await c.req.text());
   return c.body(null, hasBegun ? 204 : 409);
 });
-app.get("/chats/:id", (c) => answers.resume(`chats/${c.req.param("id")}`, c.req.raw));
-app.delete("/chats/:id", (c) => answers.stop(`chats/${c.req.param("id")}`, c.req.raw));
+app.get("/chats/:id", async (c) => answers.resume(await chatOf(c), c.req.raw));
+app.delete("/chats/:id", async (c) => answers.stop(await chatOf(c), c.req.raw));
 app.get("*", (c) => c.env.ASSETS.fetch(c.req.raw));
 
 export default app;
