@@ -22,7 +22,8 @@ export class FakeModel<Piece> {
   }
 
   end(): void {
-    this.#controller?.close();
+    // An abort has ended the stream already.
+    if (this.signals.at(-1)?.aborted === false) this.#controller?.close();
   }
 
   fail(error: Error): void {
