@@ -12,11 +12,11 @@ export async function submissionIn(request: Request): Promise<Submission> {
   // A form on another site can send the user's cookies, but not this type.
   if (!/^application\/json\b/i.test(request.headers.get("Content-Type") ?? ""))
     throw new Refusal(415, "The body must have the type application/json.");
-  const body = await request.json().catch(() => null);
-  const messages: unknown = body?.messages;
+  const body = (await request.json().catch(() => null)) as Record<string, unknown> | null;
+  const messages = body?.messages;
   if (!Array.isArray(messages) || messages.length === 0 || !messages.every(isMessage))
     throw new Refusal(400, "The body needs `messages`: a list of the AI SDK's UI messages.");
-  return body;
+  return { ...body, messages };
 }
 
 function isMessage(message: Partial<ChatMessage> | null): boolean {
