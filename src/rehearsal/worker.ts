@@ -31,9 +31,9 @@ const addressOf = (env: Pick<Env, "CLUSTER">, id: number) => ({
 });
 
 export default {
-  async fetch(request: Request, env: TrialEnv): Promise<Response> {
+  async fetch(request: Request, env: TrialEnv, ctx: ExecutionContext): Promise<Response> {
     const { pathname } = new URL(request.url);
-    if (pathname !== trialPaths.probe && pathname !== trialPaths.reset) return usual.fetch(request, env);
+    if (pathname !== trialPaths.probe && pathname !== trialPaths.reset) return usual.fetch(request, env, ctx);
     const sent = request.headers.get("Authorization") ?? "";
     if (!env.ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });

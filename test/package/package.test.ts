@@ -113,6 +113,7 @@ test("a local rehearsal takes every step", async () => {
   expect(text).not.toMatch(/not run|NaN|undefined|[0-9a-f]{32}/);
   for (const check of [
     "writers and tails",
+    "cache",
     "wake from sleep",
     "new leader after a reset",
     "public suite",

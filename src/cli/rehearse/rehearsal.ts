@@ -6,6 +6,7 @@ import { probedLog } from "../../rehearsal/protocol.ts";
 import { span } from "../../wording/text.ts";
 import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
+import { cache } from "./cache.ts";
 import { checked, type Finding, notRun, type Plan, type Secrets, type Stage, type Trial } from "./stage.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
@@ -63,6 +64,7 @@ function stepsOf({ stage, directory }: Setting): Readonly<Record<string, Step>> 
     billed: (trial) => bill(trial, stage),
     "round trips": roundTrips,
     latency: latencies,
+    cache,
     "wake from sleep": wake,
     "new leader after a reset": failover,
     "public suite": (trial) => publicSuite(trial, directory),

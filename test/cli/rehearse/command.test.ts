@@ -106,10 +106,11 @@ describe("timberline rehearse", () => {
       return url;
     };
     const { run, pressCtrlC, report, expectNothingLeft } = await start(cloudflare, "--yes", "--time", "1s");
-    await run.until("stderr", /Step: round trips/);
+    await run.until("stderr", /Step: wake from sleep/);
     pressCtrlC();
     expect(await run.ended).toMatchObject({ code: 130 });
     expect(statuses).toEqual([401, 401, 401, 404]);
+    expect(report()).toContain("| cache | passed |");
     expect(report()).toContain("| writers and tails | passed | 4 of 4 records");
     expect(report()).toContain(
       "| billed | not run | Cloudflare's API answered: [hidden] may not read [hidden] |",
