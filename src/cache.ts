@@ -3,8 +3,9 @@ import type { Env } from "./http/env.ts";
 import { api } from "./timberline.ts";
 
 /**
- * The entrypoint whose answers Cloudflare's cache keeps and joins: pages of logs. Only the Worker itself calls it, after it has
- * checked the reader's token. Export it under this name, and turn the cache on for it alone.
+ * The entrypoint whose answers Cloudflare's cache keeps and joins: pages of logs. The Worker calls it after it has checked the
+ * reader's token. Like the objects, it trusts each Worker of the account that binds to it.
+ * Export it under this name, and turn the cache on for it alone.
  *
  * @example
  * ```toml
