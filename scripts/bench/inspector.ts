@@ -2,20 +2,24 @@
 export interface Inspector {
   /** Throws if the protocol answers with an error. */
   call<T>(method: string, params?: Readonly<Record<string, unknown>>): Promise<T>;
+  /** Resolves at the next event of this name. */
+  next(event: string): Promise<unknown>;
   close(): void;
 }
 
 interface Reply {
   readonly id?: number;
+  /** The name of an event, which has no id. */
+  readonly method?: string;
   readonly result?: unknown;
   readonly error?: { readonly message: string };
 }
 
 export async function connectInspector(url: URL): Promise<Inspector> {
   const socket = new WebSocket(url);
-  const pending = new Map<number, PromiseWithResolvers<unknown>>();
+  const pending = new Map<number | string, PromiseWithResolvers<unknown>>();
   socket.addEventListener("message", ({ data }) => {
-    const { id = 0, result, error } = JSON.parse(String(data)) as Reply;
+    const { method = "", id = method, result, error } = JSON.parse(String(data)) as Reply;
     if (error === undefined) pending.get(id)?.resolve(result);
     else pending.get(id)?.reject(new Error(error.message));
     pending.delete(id);
@@ -32,6 +36,11 @@ export async function connectInspector(url: URL): Promise<Inspector> {
       pending.set(lastId, reply);
       socket.send(JSON.stringify({ id: lastId, method, params }));
       return reply.promise as Promise<T>;
+    },
+    next(event) {
+      const arrival = Promise.withResolvers<unknown>();
+      pending.set(event, arrival);
+      return arrival.promise;
     },
     close: () => socket.close(),
   };

@@ -16,8 +16,8 @@ import {
   TOKEN_LENGTH_MAX,
 } from "../../src/log/limits.ts";
 import { optionsFrom } from "../../src/node/options.ts";
-import { HELD_BYTES_MAX } from "../../src/routing/admission.ts";
 import { NODES_MAX } from "../../src/routing/cluster.ts";
+import { HELD_BYTES_MAX } from "../../src/routing/held-bytes.ts";
 import { sessionLimits } from "../../src/sessions/protocol.ts";
 import { SOCKETS_MAX, TAILS_MAX } from "../../src/sessions/sockets.ts";
 import { unreadBytesMax } from "../../src/sessions/unread.ts";

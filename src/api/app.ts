@@ -6,6 +6,7 @@ import { crossOrigin, methodsAt, nativeFace } from "../http/browsers/cross-origi
 import { guardSiteLogin, refuseForeignPages } from "../http/browsers/origins.ts";
 import { type AppEnv, type Env, prefixOf } from "../http/env.ts";
 import { FaceRouter, LazyApp } from "../http/lazy-app.ts";
+import { settleAccount } from "../http/payer.ts";
 import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { logRequests } from "../http/request-log.ts";
 import { isStreamPath } from "../http/scope.ts";
@@ -77,13 +78,14 @@ const modules = [
 export function createApp(api: Api): LazyApp {
   const app = new LazyApp({ getPath: pathBelowMount, router: new FaceRouter() });
   const nativeRules = crossOrigin(app, nativeFace);
-  const { admit } = new Admission(api.world);
+  const { admit } = new Admission(api);
   const shared: MiddlewareHandler<AppEnv> = (c, next) => {
     c.set("admit", admit);
     // The Durable Streams API has CORS rules of its own.
     return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
   };
   app.use(logRequests, uncached, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
+  app.use(settleAccount);
   for (const addTo of modules) addTo(app, api);
   app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
   app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));

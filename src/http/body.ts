@@ -2,7 +2,7 @@ import type { MiddlewareHandler } from "hono";
 import { concat } from "../log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../log/limits.ts";
 import { backslash, colon, comma, openArray, openObject, quote } from "./json-scanner.ts";
-import { noRoom, payers } from "./payer.ts";
+import { payers, SMALL_BYTES, workingSets } from "./payer.ts";
 import { Problem } from "./problem.ts";
 
 /** How long a body may take to arrive, ms. */
@@ -27,37 +27,45 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
   if (encoding !== null && encoding.toLowerCase() !== "identity") {
     throw new Problem("unsupported-media-type", "Compressed bodies are not accepted.");
   }
-  const place = payers.get(request)?.place();
-  try {
-    const lengthText = request.headers.get("Content-Length");
-    if (lengthText === null) {
-      const chunks: Uint8Array[] = [];
-      const keep = (chunk: Uint8Array, bytes: number): void => {
-        if (place?.hold(bytes) === false) throw noRoom();
-        chunks.push(chunk);
-      };
-      await inTime(readChunks(request, bytesMax, keep));
-      return concat(chunks);
-    }
-    const length = Number(lengthText);
-    if (length > bytesMax) throw tooLarge(bytesMax);
-    if (place?.hold(length || 0) === false) throw noRoom();
-    const body = new Uint8Array(await inTime(request.arrayBuffer()));
-    if (body.length !== length) throw cutOff();
-    return body;
-  } finally {
-    place?.close();
-  }
+  const declared = request.headers.get("Content-Length");
+  if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
+  const body = await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax));
+  if (declared !== null && body.length !== Number(declared)) throw cutOff();
+  // While the request waits for a node, it also has the batch that is made of the body, and the call that carries the batch.
+  if (body.length > SMALL_BYTES) workingSets.get(request)?.add(2 * Math.min(body.length, BATCH_BYTES_MAX));
+  return body;
+}
+
+/** One read is faster. But a tenant pays for the bytes that arrive, and to declare a large body costs an attacker nothing. */
+function isReadAtOnce(request: Request): boolean {
+  const declared = request.headers.get("Content-Length");
+  return declared !== null && (Number(declared) <= SMALL_BYTES || !payers.has(request));
+}
+
+async function readAtOnce(request: Request): Promise<Uint8Array> {
+  const body = new Uint8Array(await request.arrayBuffer());
+  payers.get(request)?.payForBody(body.length);
+  return body;
+}
+
+async function readAsItArrives(request: Request, bytesMax: number): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  await readChunks(request, bytesMax, (chunk) => {
+    workingSets.get(request)?.add(chunk.length);
+    // A short chunk may be a view on a whole buffer of the runtime.
+    chunks.push(chunk.length < chunk.buffer.byteLength ? new Uint8Array(chunk) : chunk);
+  });
+  return concat(chunks);
 }
 
 /**
- * Gives the chunks of a body to `take`, each with the number of bytes read so far. Throws the problems `too-large` and
+ * Gives the chunks of a body to `take`. Throws the problems `too-large` and
  * `invalid-body`, and leaves the rest of the body unread.
  */
 async function readChunks(
   request: Request,
   bytesMax: number,
-  take: (chunk: Uint8Array, bytes: number) => void,
+  take: (chunk: Uint8Array) => void,
 ): Promise<void> {
   if (request.body === null) return;
   const reader: ReadableStreamDefaultReader<Uint8Array> = request.body.getReader();
@@ -69,11 +77,8 @@ async function readChunks(
       bytes += value.length;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
       if (chunks > smallChunksMax + bytes / chunkBytesMin)
-        throw new Problem(
-          "invalid-body",
-          "The body comes in too many small chunks. Send it with a Content-Length.",
-        );
-      take(value, bytes);
+        throw new Problem("invalid-body", "The body comes in too many small chunks. Send larger ones.");
+      take(value);
     }
   } finally {
     reader.releaseLock();
@@ -175,10 +180,10 @@ const unwantedBytesMax = 16_777_216;
  * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
  */
 async function dropRestOf(request: Request): Promise<void> {
-  const length = request.headers.get("Content-Length");
-  if (length !== null && !request.bodyUsed) payers.get(request)?.payForBody(-Number(length));
-  // A body of known length is read as a whole, or not at all.
-  if (length !== null && (request.bodyUsed || Number(length) > unwantedBytesMax)) return;
+  // No read has a body. To wait for one would only keep the answer in memory.
+  if (request.method === "GET" || request.method === "HEAD") return;
+  if (request.bodyUsed && isReadAtOnce(request)) return;
+  if (Number(request.headers.get("Content-Length")) > unwantedBytesMax) return;
   const { body } = request;
   if (body === null || body.locked) return;
   // A failure means that the client is gone, so the answer does not matter.

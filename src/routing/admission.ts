@@ -1,11 +1,12 @@
 import type { Context } from "hono";
-import { BODY_TIMEOUT_MS } from "../http/body.ts";
-import type { AppEnv } from "../http/env.ts";
-import { type Place, payers, SMALL_BYTES } from "../http/payer.ts";
+import { addressOf, STRANGERS } from "../http/auth/strangers.ts";
+import type { AppEnv, Env } from "../http/env.ts";
+import { payers, WorkingSet, workingSets } from "../http/payer.ts";
 import { Problem } from "../http/problem.ts";
-import { costMs, Pace, Shares, tenantShareOf } from "../transport/pace.ts";
-import { byTimer, Clock } from "../transport/time.ts";
-import type { World } from "./world.ts";
+import { costMs, Pace, tenantShareOf } from "../transport/pace.ts";
+import { byTimer } from "../transport/time.ts";
+import type { Sender } from "./held-bytes.ts";
+import type { Api } from "./visit.ts";
 
 /** A request that would wait longer than this is refused, ms. */
 const waitMsMax = 5_000;
@@ -13,127 +14,83 @@ const waitMsMax = 5_000;
 /** How long a refusal is held back, ms. So a client that ignores `Retry-After` still can't ask in a tight loop. */
 const refusalMs = 1_000;
 
-/** The most bytes that are read of any body. */
-const bodyBytesMax = 16_777_216;
+/** The part of the anonymous readers' time that one address gets. */
+const addressShare = 0.25;
+
+interface RateLimiters {
+  readonly tenants: Pace;
+  readonly addresses: Pace;
+}
 
 /**
- * Shares the time and the memory of one isolate of the Worker between tenants. The nodes can't do that: many requests never reach
- * them, and an answer can be much larger than its records.
+ * Shares the time and the memory of one isolate of the Worker between tenants, and the anonymous readers' part between their
+ * addresses. The nodes can't do that: many requests never reach them, and an answer can be much larger than its records.
  */
 export class Admission {
-  readonly #world: World;
-  #held: HeldBytes | null = null;
-  #pace: Pace | null = null;
+  readonly #api: Api;
+  #limiters: RateLimiters | null = null;
 
-  constructor(world: World) {
-    this.#world = world;
+  constructor(api: Api) {
+    this.#api = api;
   }
 
-  /** Waits until the request is within the share of its tenant. Throws the problem `too-many-requests`. */
+  /** Waits until the request is within the share of its sender, and opens its account. Throws the problem `too-many-requests`. */
   readonly admit = async (c: Context<AppEnv>, tenant: string): Promise<void> => {
-    this.#pace ??= new Pace({
-      share: tenantShareOf(c.env),
-      now: () => this.#world.now(),
-      after: byTimer,
-      seesAll: () => true,
-    });
-    const pace = this.#pace;
-    // Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up.
-    const waitMs = pace.waitMs(tenant);
-    if (waitMs > waitMsMax) {
-      await this.#world.sleep(refusalMs);
-      throw new Problem("too-many-requests", "This tenant sends more than its share allows.");
+    const { world, held } = this.#api;
+    const { raw } = c.req;
+    this.#limiters ??= this.#limitersFor(c.env);
+    const limiters = this.#limiters;
+    const address = tenant === STRANGERS ? addressOf(raw) : undefined;
+    if (address !== undefined) {
+      await this.#enter(c, limiters.addresses, address);
+      // The answers to its earlier requests were charged meanwhile.
+      if (limiters.addresses.waitMs(address) > waitMsMax) await this.#refuse();
     }
-    const bytes = Math.min(Number(c.req.header("Content-Length")) || 0, bodyBytesMax);
-    pace.charge(tenant, costMs.request + bytes * costMs.byteTaken);
-    // The declared length is charged at once, so that it already delays the next request. An unread body is refunded.
-    if (tenant !== "")
-      payers.set(c.req.raw, {
-        payForBody: (more) => pace.charge(tenant, Math.max(-bytes, more || 0) * costMs.byteTaken),
-        payForAnswer: (sent) => pace.charge(tenant, sent * costMs.byteSent),
-        turn: () => this.#turn(pace.waitMs(tenant)),
-        place: (drop) => {
-          this.#held ??= new HeldBytes(() => this.#world.now());
-          return this.#held.place(tenant, drop);
-        },
-      });
-    if (waitMs === 0) return;
-    c.set("heldSince", this.#world.now());
-    await this.#world.sleep(waitMs);
+    await this.#enter(c, limiters.tenants, tenant);
+    if (tenant === "") return;
+    const sender = { tenant, address };
+    workingSets.set(raw, new WorkingSet(raw, held.place(sender)));
+    payers.set(raw, {
+      payForBody: (bytes) => charge(limiters, sender, bytes * costMs.byteTaken),
+      payForAnswer: (bytes) => charge(limiters, sender, bytes * costMs.byteSent),
+      async turn() {
+        const ownMs = address === undefined ? 0 : limiters.addresses.waitMs(address);
+        const waitMs = Math.max(ownMs, limiters.tenants.waitMs(tenant));
+        if (waitMs > 0) await world.sleep(waitMs);
+      },
+      place: (drop) => held.place(sender, drop),
+    });
   };
 
-  async #turn(waitMs: number): Promise<void> {
-    if (waitMs > 0) await this.#world.sleep(waitMs);
+  #limitersFor(env: Env): RateLimiters {
+    const share = tenantShareOf(env);
+    const clock = { now: () => this.#api.world.now(), after: byTimer };
+    return {
+      tenants: new Pace({ ...clock, share, seesAll: () => true }),
+      // Even an address that is alone must leave time for the next one.
+      addresses: new Pace({ ...clock, share: share * addressShare, seesAll: () => false }),
+    };
+  }
+
+  /** Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up. */
+  async #enter(c: Context<AppEnv>, limiter: Pace, account: string): Promise<void> {
+    const { world } = this.#api;
+    const waitMs = limiter.waitMs(account);
+    if (waitMs > waitMsMax) await this.#refuse();
+    limiter.charge(account, costMs.request);
+    if (waitMs === 0) return;
+    c.set("heldSince", world.now());
+    await world.sleep(waitMs);
+  }
+
+  async #refuse(): Promise<never> {
+    await this.#api.world.sleep(refusalMs);
+    throw new Problem("too-many-requests", "This tenant sends more than its share allows.");
   }
 }
 
-/** The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are 24 MiB of JSON. */
-export const HELD_BYTES_MAX = 32 * 1_048_576;
-
-/** How long a place may make no progress before it expires, ms. No body takes longer. */
-const stallMsMax = BODY_TIMEOUT_MS;
-
-interface Holding {
-  readonly tenant: string;
-  readonly drop: () => void;
-  bytes: number;
-  expiresAt: number;
-  isClosed: boolean;
-}
-
-/**
- * Shares the memory of one isolate between tenants: bodies that have not arrived whole, and answers that are not read yet. A
- * request whose client hangs up may run no more code, not even a timer. So a request that finds no room closes the expired
- * places.
- */
-class HeldBytes {
-  readonly #shares = new Shares(HELD_BYTES_MAX);
-  /** The places that hold bytes now. */
-  readonly #holdings = new Set<Holding>();
-  readonly #clock: Clock;
-
-  constructor(now: () => number) {
-    this.#clock = new Clock(now);
-  }
-
-  /** Opens an empty place. `drop` is called if it expires. */
-  place(tenant: string, drop: () => void = () => {}): Place {
-    const holding = { tenant, drop, bytes: 0, expiresAt: 0, isClosed: false };
-    return { hold: (bytes) => this.#hold(holding, bytes), close: () => this.#close(holding) };
-  }
-
-  #hold(holding: Holding, bytes: number): boolean {
-    if (holding.isClosed) return false;
-    holding.expiresAt = this.#clock.now() + stallMsMax;
-    // A larger answer counts as the limit, because otherwise it would never be served.
-    const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
-    if (counted > holding.bytes && !this.#findRoom(holding.tenant, counted - holding.bytes)) return false;
-    this.#resize(holding, counted);
-    return true;
-  }
-
-  #findRoom(tenant: string, bytes: number): boolean {
-    if (this.#shares.hasRoom(tenant, bytes)) return true;
-    const now = this.#clock.now();
-    for (const holding of this.#holdings) {
-      if (holding.expiresAt > now) continue;
-      this.#close(holding);
-      holding.drop();
-    }
-    return this.#shares.hasRoom(tenant, bytes);
-  }
-
-  #close(holding: Holding): void {
-    holding.isClosed = true;
-    this.#resize(holding, 0);
-  }
-
-  #resize(holding: Holding, bytes: number): void {
-    if (bytes === holding.bytes) return;
-    this.#shares.take(holding.tenant, bytes);
-    this.#shares.giveBack(holding.tenant, holding.bytes);
-    holding.bytes = bytes;
-    if (bytes > 0) this.#holdings.add(holding);
-    else this.#holdings.delete(holding);
-  }
+/** An address that is being refused pays alone for its requests in flight. Otherwise one burst could lock out all the others. */
+function charge({ tenants, addresses }: RateLimiters, { tenant, address }: Sender, ms: number): void {
+  if (address === undefined || addresses.waitMs(address) <= waitMsMax) tenants.charge(tenant, ms);
+  if (address !== undefined) addresses.charge(address, ms);
 }

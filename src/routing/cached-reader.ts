@@ -3,12 +3,23 @@ import { STRANGERS } from "../http/auth/strangers.ts";
 import { within } from "../http/body.ts";
 import type { AppEnv } from "../http/env.ts";
 import type { ProblemOutput } from "../http/openapi.ts";
+import { noRoom, workingSets } from "../http/payer.ts";
 import { Problem } from "../http/problem.ts";
 import type { ProblemName } from "../http/problem-table.ts";
 import { clusterNameFrom } from "../http/scope.ts";
 import { unpack } from "../log/packed.ts";
+import { isEmpty } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
-import { answerWish, cacheOf, freshS, type KeptPage, requestOf, type Wish } from "./page-cache.ts";
+import {
+  cacheOf,
+  freshS,
+  METADATA_HEADER,
+  type PageCache,
+  type PageMetadata,
+  readWish,
+  requestOf,
+  type Wish,
+} from "./page-cache.ts";
 import { assertWithin, type FoundPage, mayGrow, type OpenBell, type Pages } from "./page-reader.ts";
 import type { Api } from "./visit.ts";
 
@@ -16,6 +27,27 @@ type Options = Pick<Wish, "limit" | "max_bytes" | "until"> & { readonly timeout_
 
 /** The most calls of one request to the cache. Cloudflare allows a request 32 Worker invocations. */
 const callsMax = 28;
+
+/** What bounds the cost of an anonymous event stream. A page takes up to three calls, so a request makes at most eight. */
+const anonymous = {
+  /** No page begins after this many calls. */
+  callsMax: 6,
+  /** Each poll of a quiet log wakes its nodes. */
+  emptyPollsMax: 2,
+  /** The wait of each poll, ms. It gives the longest window. */
+  waitMs: 20_000,
+};
+
+/** A page stays in the cache until its reader has room for it. The reader looks this often, and this long, ms. */
+const [roomPollMs, roomWaitMsMax] = [50, 5_000];
+
+/** The room that arriving pages leave for the answers that are made of them, bytes. */
+const spareBytes = 2 * 1_048_576;
+
+/** An answer of the cache whose body is not read yet. */
+interface UnreadPage extends PageMetadata {
+  readonly response: Response;
+}
 
 /** Waits end at a multiple of one of these times, ms. So the readers of a log ask for the same URL, and the cache joins them. */
 const windowsMs = [16_000, 8_000, 4_000, 2_000, 1_000];
@@ -31,6 +63,7 @@ export class CachedReader implements Pages {
   readonly #options: Options;
   readonly #subject: Pick<Wish, "cluster" | "log" | "tenant">;
   #calls = 0;
+  #emptyPolls = 0;
   /** The log's first record, if a read has found earlier ones trimmed. */
   #earliest: number | undefined;
 
@@ -63,54 +96,95 @@ export class CachedReader implements Pages {
 
   /** Throws as `page`, and `too-many-requests` once the request has used up its calls. An event stream then ends. */
   async follow(seq: number, waitMs: number): Promise<Page> {
-    if (this.#calls >= callsMax)
-      throw new Problem("too-many-requests", "The request can read no more pages.");
-    return (await this.page({ at: "seq", seq }, waitMs)).page;
+    const isAnonymous = this.#subject.tenant === STRANGERS;
+    const isSpent = isAnonymous
+      ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
+      : this.#calls >= callsMax;
+    if (isSpent) throw new Problem("too-many-requests", "The request can read no more pages.");
+    const { page } = await this.page({ at: "seq", seq }, isAnonymous ? anonymous.waitMs : waitMs);
+    if (isEmpty(page)) this.#emptyPolls += 1;
+    return page;
   }
 
   close(): void {}
 
-  /** A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it. */
+  /** Throws the problems of a read. A stranger gets the refusal of its token for each log that is not public. */
   async #read(wish: Wish): Promise<FoundPage> {
+    const cache = cacheOf(this.#c);
     try {
-      const kept = await this.#fetch({ ...wish, afterTrim: this.#earliest });
-      return kept.isSettled ? await this.#confirmed(kept, wish) : kept;
+      if (cache !== null) return await this.#readCached(cache, wish);
+      this.#calls += 1;
+      return await readWish(wish, this.#c, this.#api, this.#openBell, this.#options.timeout_ms);
     } catch (error) {
-      if (error instanceof Problem && error.kind === "trimmed")
-        this.#earliest = Number(error.options.members?.earliest);
-      throw error;
+      if (!(error instanceof Problem)) throw error;
+      // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it.
+      if (error.kind === "trimmed") this.#earliest = Number(error.options.members?.earliest);
+      throw (absences.includes(error.kind) && this.#c.get("refusal")) || error;
     }
   }
 
-  /** Compares a settled page with the log's head: the empty page at its tail, which is kept only briefly. */
-  async #confirmed(first: KeptPage, wish: Wish): Promise<FoundPage> {
-    const head = await this.#fetch({ ...this.#subject, from: { at: "tail" }, limit: 1, max_bytes: 1 });
-    const kept = first.life === head.life ? first : await this.#fetch({ ...wish, life: head.life });
-    // A page that was read after the head needs no proof.
-    if (kept.life !== head.life || kept.index >= head.index) return kept;
-    assertWithin(wish.from, head.page, wish.log);
-    const { from, next, complete, batches } = kept.page;
-    return { page: { ...head.page, from, next, complete, batches }, index: head.index };
+  /**
+   * Compares a settled page with the log's head: the empty page at its tail, which is kept only briefly. The page's bytes are read
+   * last, so no request holds them while it waits.
+   */
+  async #readCached(cache: PageCache, wish: Wish): Promise<FoundPage> {
+    let kept = await this.#open(cache, { ...wish, afterTrim: this.#earliest });
+    try {
+      if (!kept.isSettled) return await this.#load(kept);
+      const head = await this.#open(cache, {
+        ...this.#subject,
+        from: { at: "tail" },
+        limit: 1,
+        max_bytes: 1,
+      });
+      const { page: present } = await this.#load(head);
+      if (kept.life !== head.life) {
+        discard(kept);
+        kept = await this.#open(cache, { ...wish, life: head.life });
+      }
+      // A page that was read after the head needs no proof.
+      if (kept.life !== head.life || kept.index >= head.index) return await this.#load(kept);
+      assertWithin(wish.from, present, wish.log);
+      const { from, next, complete, batches } = (await this.#load(kept)).page;
+      return { page: { ...present, from, next, complete, batches }, index: head.index };
+    } finally {
+      discard(kept);
+    }
   }
 
-  /** Throws the problems of a read. A stranger gets the refusal of its token for each log that is not public. */
-  async #fetch(wish: Wish): Promise<KeptPage> {
+  async #open(cache: PageCache, wish: Wish): Promise<UnreadPage> {
     this.#calls += 1;
+    const waitMs = Math.max(0, (wish.endsAt ?? 0) - this.#api.world.now());
+    const response = await this.#inTime(cache.fetch(requestOf(wish)), waitMs);
+    const metadata = response.headers.get(METADATA_HEADER);
+    if (metadata !== null) return { ...(JSON.parse(metadata) as PageMetadata), response };
+    throw await this.#inTime(problemIn(response));
+  }
+
+  /** Takes a page into memory, as soon as its sender has room. Throws `too-many-requests` if none comes free. */
+  async #load({ response, bytes, index }: UnreadPage): Promise<FoundPage> {
+    const workingSet = workingSets.get(this.#c.req.raw);
+    // The runtime has the chunks of a body until it has joined them.
+    for (let ms = 0; workingSet?.tryAdd(2 * bytes, spareBytes) === false; ms += roomPollMs) {
+      if (ms >= Math.min(roomWaitMsMax, this.#options.timeout_ms)) throw noRoom();
+      await this.#api.world.sleep(roomPollMs);
+    }
+    return { page: unpack(await this.#inTime(response.bytes()))[0] as Page, index };
+  }
+
+  #inTime<T>(answer: Promise<T>, waitMs = 0): Promise<T> {
     const silence = (cause?: unknown) => new Problem("unavailable", "The cache did not answer.", { cause });
-    const timeoutMs = this.#options.timeout_ms + Math.max(0, (wish.endsAt ?? 0) - this.#api.world.now());
-    const answer = await within(timeoutMs, this.#call(wish), silence).catch((cause: unknown) => {
+    return within(this.#options.timeout_ms + waitMs, answer, silence).catch((cause: unknown) => {
       throw silence(cause);
     });
-    if (!(answer instanceof Problem)) return answer;
-    throw (absences.includes(answer.kind) && this.#c.get("refusal")) || answer;
   }
+}
 
-  async #call(wish: Wish): Promise<KeptPage | Problem> {
-    const request = requestOf(wish);
-    const response = await (cacheOf(this.#c)?.fetch(request) ??
-      answerWish(request, this.#c.env, this.#api, this.#openBell));
-    if (response.ok) return unpack(await response.bytes())[0] as KeptPage;
-    const { type, detail, title: _, status: __, ...members } = await response.json<ProblemOutput>();
-    return new Problem(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });
-  }
+function discard({ response }: UnreadPage): void {
+  if (!response.bodyUsed) response.body?.cancel().catch(() => undefined);
+}
+
+async function problemIn(response: Response): Promise<Problem> {
+  const { type, detail, title: _, status: __, ...members } = await response.json<ProblemOutput>();
+  return new Problem(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });
 }

@@ -28,6 +28,13 @@ export interface Holder {
   readonly alias: number | null;
 }
 
+/** The stored bytes of a page. Its request may keep them while it waits for another call. */
+function recordBytesIn(result: QueryResult): number {
+  if (result.kind !== "page" && result.kind !== "exported") return 0;
+  const ofSnapshot = result.kind === "page" ? (result.snapshot?.value.length ?? 0) : 0;
+  return result.batches.reduce((sum, { records }) => sum + records.length, ofSnapshot);
+}
+
 /** The most aliases that are remembered. If there are more, all are forgotten. */
 const aliasesMax = 10_000;
 
@@ -91,6 +98,7 @@ export class Groups {
     const { kind }: QueryResult = answer.result;
     if (kind === "log-not-found" && this.#mayLackAlias(cluster, build()))
       return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
+    call.workingSet?.add(recordBytesIn(answer.result));
     return Object.assign(answer, asked) as Found<Q>;
   }
 

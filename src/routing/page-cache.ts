@@ -6,6 +6,7 @@ import { Context } from "hono";
 import { STRANGERS } from "../http/auth/strangers.ts";
 import { type AppEnv, type Env, executionOf } from "../http/env.ts";
 import { TIMEOUT_MS } from "../http/parameters.ts";
+import { WorkingSet, workingSets } from "../http/payer.ts";
 import { internalProblem, Problem, problemResponse } from "../http/problem.ts";
 import { clusterNameFrom } from "../http/scope.ts";
 import { pack } from "../log/packed.ts";
@@ -40,8 +41,13 @@ export interface Wish {
   readonly afterTrim?: number | undefined;
 }
 
-/** A page in the cache. */
-export interface KeptPage extends FoundPage {
+/** The header with the `PageMetadata` of an answer, as JSON. */
+export const METADATA_HEADER = "Timberline-Page";
+
+/** What a reader knows of a page in the cache before it takes the page into memory. */
+export interface PageMetadata extends Pick<FoundPage, "index"> {
+  /** The length of the packed page. */
+  readonly bytes: number;
   /** Pages with the same `life` agree on each record. It changes with a deletion, a restore and a split. */
   readonly life: string;
   /** Whether it is kept for `SETTLED_S`. Then its records may be gone by now. */
@@ -76,7 +82,7 @@ export function purge(c: Context<AppEnv>, log: string): void {
 export const freshS = ({ state }: Page): number =>
   (state.ttlSeconds ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
 
-/** Answers a request of `requestOf` with a packed `KeptPage`, or with a problem, which no cache keeps. */
+/** Answers a request of `requestOf` with a packed `Page`, or with a problem, which no cache keeps. */
 export async function answerWish(
   request: Request,
   env: Env,
@@ -85,31 +91,45 @@ export async function answerWish(
 ): Promise<Response> {
   try {
     const wish: Wish = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
-    const kept = await read(wish, new Context<AppEnv>(request, { env }), api, openBell);
+    const c = new Context<AppEnv>(request, { env });
+    c.set("tenant", wish.tenant);
+    if (wish.tenant !== "") workingSets.set(request, new WorkingSet(request, api.held.place(wish)));
+    const { page, index, life } = await readWish(wish, c, api, openBell, TIMEOUT_MS);
+    const isSettled = (wish.life ?? life) === life && isFinal(wish.from, page);
+    const body = pack([page]) as Uint8Array<ArrayBuffer>;
+    const metadata: PageMetadata = { index, life, isSettled, bytes: body.length };
     const headers = {
       // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
-      "Cache-Control": `s-maxage=${kept.isSettled ? SETTLED_S : freshS(kept.page)}`,
+      "Cache-Control": `s-maxage=${isSettled ? SETTLED_S : freshS(page)}`,
       "Cache-Tag": `${wish.cluster}/${wish.log}`,
+      [METADATA_HEADER]: JSON.stringify(metadata),
     };
-    return new Response(pack([kept]) as Uint8Array<ArrayBuffer>, { headers });
+    return new Response(body, { headers });
   } catch (error) {
     return problemResponse(error instanceof Problem ? error : internalProblem(error));
+  } finally {
+    workingSets.get(request)?.clear();
   }
 }
 
 /** Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits meaningless. */
-async function read(wish: Wish, c: Context<AppEnv>, api: Api, openBell: OpenBell): Promise<KeptPage> {
+export async function readWish(
+  wish: Wish,
+  c: Context<AppEnv>,
+  api: Api,
+  openBell: OpenBell,
+  timeoutMs: number,
+): Promise<FoundPage & Pick<PageMetadata, "life">> {
   const { world } = api;
   const { log, from, tenant, endsAt = 0 } = wish;
   const onlyPublic = tenant === STRANGERS;
-  c.set("tenant", tenant);
-  const call = callOf(c, world, TIMEOUT_MS);
+  const call = callOf(c, world, timeoutMs);
   const cluster = await clusterFor(api, call);
-  const options = { ...wish, ...newest, timeout_ms: TIMEOUT_MS, onlyPublic };
+  const options = { ...wish, ...newest, timeout_ms: timeoutMs, onlyPublic };
   const reader = new PageReader(c, { api, call, cluster }, log, options, openBell);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
   const life = `${reader.group.name} ${page.log} ${page.state.changedAt.life}`;
-  return { page, index, life, isSettled: (wish.life ?? life) === life && isFinal(from, page) };
+  return { page, index, life };
 }
 
 /** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import type { AppEnv } from "../http/env.ts";
 import { type NodeId, toIndex } from "../raft/types.ts";
-import { isEnd } from "../transport/answers.ts";
+import { isEnd, withoutRecords } from "../transport/answers.ts";
 import type { Page, PageStart } from "../transport/protocol.ts";
 import type { Cluster } from "./cluster.ts";
 import { refusalProblem } from "./refusal.ts";
@@ -180,7 +180,8 @@ export class PageReader {
     const [page, index] = [found(answer, this.#log), answer.index];
     // A node of an older version ignores `onlyPublic`.
     if (onlyPublic && !page.state.isPublic) throw refusalProblem({ reason: "log-not-found" }, this.#log);
-    this.#end = page.next === page.tail ? { page: { ...page, from: page.next, batches: [] }, index } : null;
+    this.#end =
+      page.next === page.tail ? { page: { ...withoutRecords(page), from: page.next }, index } : null;
     return { page, index };
   }
 }

@@ -17,6 +17,7 @@ import type {
 import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, ownCluster } from "./cluster.ts";
 import { type Found, Groups, type LogQuery } from "./groups.ts";
+import { HeldBytes } from "./held-bytes.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
 import { Roster } from "./targets.ts";
@@ -65,13 +66,20 @@ export interface Api {
   readonly router: Router;
   readonly groups: Groups;
   readonly roster: Roster;
+  readonly held: HeldBytes;
 }
 
 /** Creates the state of an isolate. */
 export function createApi(world: World): Api {
   const roster = new Roster();
   const router = new Router(world, roster);
-  return { world, router, groups: new Groups(router, roster), roster };
+  return {
+    world,
+    router,
+    groups: new Groups(router, roster),
+    roster,
+    held: new HeldBytes(() => world.now()),
+  };
 }
 
 /** The parameters of every read, see `consistencyQuery`. */

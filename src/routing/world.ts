@@ -1,5 +1,6 @@
 import type { Context } from "hono";
 import type { AppEnv, Env } from "../http/env.ts";
+import { type WorkingSet, workingSets } from "../http/payer.ts";
 import type { Identity } from "../raft/configuration.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { AnswerOf } from "../transport/answers.ts";
@@ -33,6 +34,8 @@ export interface Call {
   readonly place: Place | null;
   /** What all of its requests to nodes carry. */
   readonly carried?: Carried;
+  /** The pages that it gets count here. */
+  readonly workingSet?: WorkingSet | undefined;
   /** Set if its command may have happened in another group, before a split. */
   readonly mayHaveHappened?: true;
 }
@@ -50,6 +53,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     // A request that waited for its tenant's share began before the wait: its client may have sent it again meanwhile.
     beganAt: c.get("heldSince") ?? now,
     place: placeOf(c.req.raw),
+    workingSet: workingSets.get(c.req.raw),
     carried: {
       ...(traceparent !== undefined && { traceparent }),
       ...(tenant && { tenant }),

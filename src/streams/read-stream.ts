@@ -112,11 +112,11 @@ export const readStream = route({
     const first = await firstPage(reader, start);
     if (live === "sse") {
       // Events through the cache end after a few pages, so only a crowd gets them.
-      const isCrowd = isStranger || (first.isCrowded && cacheOf(c) !== null);
+      const isCrowd = isStranger || (first.isCrowded === true && cacheOf(c) !== null);
       return serverSentEvents(c, {
         ...request,
         first,
-        reader: isCrowd ? cached() : isCached ? await direct() : reader,
+        reader: isCrowd === isCached ? reader : isCrowd ? cached() : await direct(),
       });
     }
     // The last page of a read says that there are no more messages. For a reader with a token, that must be true now.

@@ -1,3 +1,4 @@
+import { inPieces } from "../http/constant-body.ts";
 import { limits } from "./rules.ts";
 
 /** An answer as the cache holds it. */
@@ -96,5 +97,6 @@ async function storedOf(response: Response, now: number): Promise<Stored> {
   };
 }
 
+/** The body comes as it is read: Cloudflare's cache is outside of the isolate, so an unread answer takes no memory there. */
 const responseOf = ({ body, status, headers }: Stored): Response =>
-  new Response(body.length === 0 ? null : body, { status, headers });
+  new Response(body.length === 0 ? null : inPieces(body), { status, headers });

@@ -114,3 +114,6 @@ export function isEmpty({ from, next }: Page): boolean {
 export function isEnd({ next, tail, state }: Page): boolean {
   return state.closed && next >= tail;
 }
+
+/** What a page says about its log. Unlike the page, this is small enough to keep while a reader waits. */
+export const withoutRecords = ({ snapshot: _, ...page }: Page): Page => ({ ...page, batches: [] });

@@ -14,7 +14,7 @@ import { FakeNodes } from "./fake-nodes.ts";
 export type Vars = Partial<Omit<Env, "NODES">>;
 
 /** The binding of objects that can't be reached. */
-const unreachable = {
+export const unreachable = {
   idFromName: (name: string) => name,
   get: () => ({ fetch: () => Promise.reject(new Error("no object")) }),
 } as unknown as DurableObjectNamespace;

@@ -1,5 +1,5 @@
 import { SignJWT } from "jose";
-import { expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { Harness, problem, withLog } from "../api/harness.ts";
 
 const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "secret" };
@@ -82,4 +82,34 @@ test.each([
   });
   expect((await new Harness(vars).append("a", body, headers)).status).toBe(status);
   expect(chunks).toBeLessThan(10_000);
+});
+
+describe("an anonymous reader", () => {
+  const from = (address: string) => ({ "CF-Connecting-IP": address });
+
+  /** Reads a public page of 1 MB. The clock stands still, as if all requests came at once. */
+  async function publicPage() {
+    const api = new Harness({ ...vars, PUBLIC_LOGS: "on", TENANT_SHARE: "0.05" });
+    await api.sendJson("PUT", "/v1/logs/a", { public: true }, admin);
+    await api.append("a", "x".repeat(1_000_000), { ...admin, "Content-Type": "text/plain" });
+    Object.defineProperty(api, "now", { get: () => 0, set: () => {} });
+    return async (headers: Record<string, string>) =>
+      (await api.send("GET", "/v1/logs/a/records", { headers })).status;
+  }
+
+  test("is not charged for a body that it only declares", async () => {
+    const read = await publicPage();
+    const declared = { "Content-Length": "16000000" };
+    expect(await Promise.all([read(declared), read(declared), read({})])).toEqual([200, 200, 200]);
+  });
+
+  test.each([
+    [() => "192.0.2.1", "192.0.2.2"],
+    [(at: number) => `2001:db8::${at}:1:1:1`, "2001:db8:0:1::1"],
+  ])("can't use up the time of readers at other addresses (%#)", async (own, other) => {
+    const read = await publicPage();
+    for (let at = 0; at < 40; at += 10)
+      await Promise.all(Array.from({ length: 10 }, (_, more) => read(from(own(at + more)))));
+    expect([await read(from(own(99))), await read(from(other))]).toEqual([429, 200]);
+  });
 });

@@ -1,5 +1,7 @@
 import { SignJWT } from "jose";
 import { describe, expect, test } from "vitest";
+import { WorkingSet } from "../../src/http/payer.ts";
+import { HeldBytes } from "../../src/routing/held-bytes.ts";
 import { Harness, problem } from "../api/harness.ts";
 
 type Headers = Record<string, string>;
@@ -30,13 +32,16 @@ async function withStreams(TENANT_SHARE = "1"): Promise<Harness> {
   return api;
 }
 
-/** Begins bodies for the log `a` that announce these lengths and never arrive. Returns what cuts them off. */
+/** Begins bodies for the log `a` that stop after these lengths. Returns what cuts them off. */
 async function stall(api: Harness, lengths: readonly number[], token = a): Promise<() => Promise<unknown>> {
   const cuts: (() => Promise<unknown>)[] = [];
   for (const length of lengths) {
     const pulled = Promise.withResolvers<ReadableStreamDefaultController>();
-    const body = new ReadableStream({ pull: pulled.resolve }, { highWaterMark: 0 });
-    const answer = api.append("a", body, { ...token, "Content-Length": `${length}` });
+    const body = new ReadableStream(
+      { start: (sent) => sent.enqueue(new Uint8Array(length)), pull: pulled.resolve },
+      { highWaterMark: 0 },
+    );
+    const answer = api.append("a", body, { ...token, "Content-Length": `${8 * MiB}` });
     const controller = await pulled.promise;
     cuts.push(() => {
       controller.close();
@@ -191,3 +196,46 @@ test("unread events of a log hold a place, and their stream ends before the firs
   expect((await api.send("GET", page, { headers: a })).status).toBe(200);
   await cut();
 });
+
+test("bodies that are only declared take no room and no time", async () => {
+  const api = await withStreams("0.25");
+  const cut = await stall(api, [1, 1, 1, 1]);
+  expect([(await api.send("GET", page, { headers: a })).status, api.slept]).toEqual([200, []]);
+  await cut();
+});
+
+test("a large list needs room as a page does", async () => {
+  const api = await withStreams();
+  for (let at = 0; at < 200; at += 1)
+    await api.send("PUT", `/v1/logs/${"a".repeat(250)}${at}`, { headers: admin });
+  const list = () => api.send("GET", "/v1/logs?prefix=a&limit=200", { headers: a });
+  const cut = await stall(api, wholeShare);
+  expect(await list()).toMatchObject(refused);
+  await cut();
+  expect((await list()).json.logs).toHaveLength(200);
+});
+
+test("a client that hangs up gives back the room of its body and pages at once", () => {
+  const [held, client] = [new HeldBytes(() => 0), new AbortController()];
+  const request = new Request("http://log.test", { signal: client.signal });
+  new WorkingSet(request, held.place({ tenant: "a" })).add(MiB);
+  expect(held.total).toBe(MiB);
+  client.abort();
+  expect([request.signal.aborted, held.total]).toEqual([true, 0]);
+});
+
+test.each([0, 64, MiB])(
+  "answers share a copy until the last is read, unless they differ at byte %i",
+  (at) => {
+    const held = new HeldBytes(() => 0);
+    const bytes = new Uint8Array(MiB + 1);
+    const places = ["1", "1", "2", "3"].map((address) => held.place({ tenant: "a", address }));
+    const copies = places.map((place, index) => place.share(index < 3 ? bytes : bytes.with(at, 1)));
+    expect([new Set(copies).size, copies[3]?.[at]]).toEqual([2, 1]);
+    const left = places.map((place) => {
+      place.close();
+      return Math.round(held.total / MiB);
+    });
+    expect([left, held.total]).toEqual([[2, 2, 1, 0], 0]);
+  },
+);

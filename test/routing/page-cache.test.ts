@@ -435,10 +435,34 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
   });
 
   test("ends its events before the request has used up its calls", async () => {
-    const { text } = await get("logs/a/records?from=tail", events);
+    const { text } = await cached("from=tail", "a", { ...admin, ...events });
     const [quiet, caughtUp] = [": nothing yet\n\n", 'event: caught-up\ndata: {"next":3}\n\n'];
     expect(text).toBe(`retry: 500\nid: 3\n\n${quiet}${caughtUp}${quiet.repeat(27)}`);
   });
+
+  const eventPaths = (native: string, offset: string) => [
+    `logs/a/records?from=${native}&wait=1000`,
+    `stream/a?offset=${offset}&live=sse`,
+  ];
+
+  test.each(eventPaths("tail", "now"))("ends %s after two long polls without records", async (path) => {
+    await readsDuring(() => get(path, events));
+    const queries = api.nodes.asked.flatMap(({ request }) => (request.kind === "query" ? [request] : []));
+    expect(queries.filter(({ consistency }) => consistency === "linearizable").length).toBeLessThanOrEqual(3);
+    const waits = [...api.slept, ...queries.map(({ query }) => (query.kind === "page" ? query.waitMs : 0))];
+    expect(waits.filter((ms) => ms > 10_000)).toHaveLength(2);
+  });
+
+  test.each(eventPaths("0", "-1"))(
+    "ends %s after at most eight calls, however long the log is",
+    async (path) => {
+      for (let page = 0; page < 10; page += 1) await append("a", "x".repeat(600_000));
+      const calls = vi.spyOn(cache, "fetch");
+      const reads = await readsDuring(() => get(path, events));
+      expect(reads.length).toBeGreaterThan(2);
+      expect(Math.max(reads.length, calls.mock.calls.length)).toBeLessThanOrEqual(8);
+    },
+  );
 
   test("allows nothing else without a token", async () => {
     const reads = ["consistency=linearizable", "consistency=local", "min_index=1", "limit=10001"];

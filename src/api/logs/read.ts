@@ -99,7 +99,9 @@ export const readRecords = route({
       throw invalidParameter("query", "limit", message);
     }
     const consistency = consistencyOf(c, query);
-    const max_bytes = query.max_bytes ?? PAGE_BYTES_DEFAULT;
+    // A larger page may not fit into the share of one address.
+    const bytesMax = c.get("refusal") === undefined ? Infinity : PAGE_BYTES_DEFAULT;
+    const max_bytes = Math.min(query.max_bytes ?? PAGE_BYTES_DEFAULT, bytesMax);
     const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
     const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
     if (consistency === "cached" && format !== "socket") {

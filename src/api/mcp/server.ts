@@ -9,7 +9,7 @@ import { decodeText, parseJson, readBody } from "../../http/body.ts";
 import { includesOrigin, originsOf } from "../../http/browsers/origins.ts";
 import { type AppEnv, executionOf, isOpen, prefixOf } from "../../http/env.ts";
 import { mediaTypes, parseMediaType } from "../../http/media-type.ts";
-import { noRoom, paidBody, payers } from "../../http/payer.ts";
+import { paidBody, workingSets } from "../../http/payer.ts";
 import { Problem, problemResponse } from "../../http/problem.ts";
 import { queryOf, validated } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
@@ -66,8 +66,7 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
     throw new Problem("unsupported-media-type", "The body must be application/json.");
   const text = decodeText(await readBody(c.req.raw, bodyBytesMax));
   // A call may wait for long, and keeps its text meanwhile. An append makes two copies.
-  const place = payers.get(c.req.raw)?.place();
-  if (place?.hold(3 * text.length) === false) throw noRoom();
+  workingSets.get(c.req.raw)?.add(2 * text.length);
   let message: Message | undefined;
   try {
     message = messageIn(text);
@@ -83,8 +82,6 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     return answer(c, error.status, { id: message?.id, error: error.body });
-  } finally {
-    place?.close();
   }
 }
 

@@ -1,5 +1,6 @@
 import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
+import { constantBody } from "../../http/constant-body.ts";
 import { type AppEnv, prefixOf } from "../../http/env.ts";
 import type { Description, LazyApp } from "../../http/lazy-app.ts";
 import { Problem, problemType } from "../../http/problem.ts";
@@ -83,15 +84,17 @@ const documentConfig = {
   security: [{ bearer: [] }],
 };
 
-/** The document of each app is made once, because that takes long. */
+/** The document of each app is made once, because that takes long. It lacks its first brace. */
 const documents = new WeakMap<LazyApp, string>();
 
 /** `GET /openapi.json`, made from the schemas that validate the requests. */
 export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<Response> {
-  const document = documents.get(app) ?? documentOf(await app.descriptions());
+  const document = documents.get(app) ?? documentOf(await app.descriptions()).slice(1);
   documents.set(app, document);
   const servers = JSON.stringify([{ url: prefixOf(c.env) || "/" }]);
-  return c.body(`{"servers":${servers},${document.slice(1)}`, 200, { "Content-Type": "application/json" });
+  return c.body(constantBody(document, `{"servers":${servers},`), 200, {
+    "Content-Type": "application/json",
+  });
 }
 
 function documentOf(descriptions: readonly Description[]): string {

@@ -1,6 +1,7 @@
 import { accepts } from "hono/accepts";
 import { html } from "hono/html";
 import { files, script, style } from "#page";
+import { constantBody } from "../../http/constant-body.ts";
 import { prefixOf } from "../../http/env.ts";
 import { Problem } from "../../http/problem.ts";
 import * as z from "../../http/zod.ts";
@@ -86,7 +87,7 @@ export const pageFile = route({
     const text = Object.hasOwn(files, file) ? files[file] : undefined;
     if (text === undefined)
       throw new Problem("route-not-found", `The page has no such file now. Load ${prefixOf(c.env)}/ again.`);
-    return c.body(text, 200, {
+    return c.body(constantBody(text), 200, {
       "Content-Type": `text/${file.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`,
       "Cache-Control": "public, max-age=31536000, immutable",
       "X-Content-Type-Options": "nosniff",

@@ -33,3 +33,15 @@ export async function authorizeReader(
     return strangers;
   }
 }
+
+/**
+ * The address of a request's sender, as Cloudflare reports it; undefined on other platforms. Of an IPv6 address only the first 64
+ * bits count, because a host chooses the rest itself (RFC 8981).
+ */
+export function addressOf({ headers }: Request): string | undefined {
+  const address = headers.get("CF-Connecting-IP") ?? undefined;
+  if (!address?.includes(":")) return address;
+  const [before = [], after = []] = address.split("::").map((part) => part.split(":").filter(Boolean));
+  const zeros = Array.from({ length: 8 - before.length - after.length }, () => "0");
+  return [...before, ...zeros, ...after].slice(0, 4).join(":");
+}

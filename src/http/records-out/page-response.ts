@@ -1,5 +1,5 @@
 import { type LogId, toSeq } from "../../log/types.ts";
-import { isEnd } from "../../transport/answers.ts";
+import { isEnd, withoutRecords } from "../../transport/answers.ts";
 import type { Page, PageStart } from "../../transport/protocol.ts";
 import { mediaTypes, type PageFormat } from "../media-type.ts";
 import { paidBody, paidPages, payers } from "../payer.ts";
@@ -68,15 +68,21 @@ export async function longResponse(
   follow: (seq: number) => Promise<Page>,
 ): Promise<Response> {
   const whole = wholePage(asked, first);
-  const { before, between, after } = envelope(asked.format, whole);
+  const { before } = envelope(asked.format, first);
+  const { between, after } = envelope(asked.format, whole);
+  // No variable of the generator has a page: it would stay in memory while the reader waits, and nobody would pay for it.
+  const ready = [pageBytes(first, asked.format, before)];
+  let { next } = first;
+  const add = (page: Page): void => {
+    if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
+    next = page.next;
+    ready.push(pageBytes(page, asked.format, between));
+  };
   async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
-    yield pageBytes(first, asked.format, before);
-    let { next } = first;
+    yield ready.pop() as Uint8Array;
     while (next < whole.next) {
-      const page = await follow(next);
-      if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
-      yield pageBytes(page, asked.format, between);
-      next = page.next;
+      await follow(next).then(add);
+      yield ready.pop() as Uint8Array;
     }
     if (after !== "") yield new TextEncoder().encode(after);
   }
@@ -84,11 +90,11 @@ export async function longResponse(
   return new Response(body, { headers: headersOf(asked, whole, index) });
 }
 
-/** A page that spans all records of a long read. Its `batches` are only those of `first`. */
+/** A page that spans all records of a long read. It has none of their bytes. */
 export function wholePage({ limit, until }: AskedPage, first: Page): Page {
   const end = Math.min(until ?? first.tail, first.tail);
   const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
-  return { ...first, next, complete: next >= end };
+  return { ...withoutRecords(first), next, complete: next >= end };
 }
 
 /** The parts of a request that decide the records of a page and their form. */

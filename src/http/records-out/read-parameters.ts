@@ -47,12 +47,12 @@ export const readQuery = z
       }),
     max_bytes: naturalParameter(1, 4_194_304).optional().openapi({
       description:
-        "The most stored bytes of a page, in whole batches. A page always has at least one batch. Not for a long read.",
+        "The most stored bytes of a page, in whole batches. A page always has at least one batch. Without a token, the default is also the most. Not for a long read.",
       default: PAGE_BYTES_DEFAULT,
     }),
     wait: naturalParameter(0, 30_000).default(0).openapi({
       description:
-        "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log, or with `from=snapshot`. For events, it is the time between heartbeats, at least 1,000. Not for a WebSocket.",
+        "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log, or with `from=snapshot`. For events, it is the time between heartbeats, at least 1,000; without a token it is 16,000. Not for a WebSocket.",
       default: 0,
     }),
     lastEventId: z.string().optional().openapi({

@@ -1,0 +1,115 @@
+/** What each route makes a real cluster of three nodes do and keep. The strict runtime counts as Cloudflare bills. */
+import { once } from "node:events";
+import { get } from "node:http";
+import { beforeAll, expect, test } from "vitest";
+import { useCluster } from "../cluster/local-cluster.ts";
+import {
+  admin,
+  anonymous,
+  arrange,
+  makeFullLog,
+  makeLog,
+  operations,
+  type Probe,
+  probesOf,
+  type Send,
+  tenant,
+  titleOf,
+  vars,
+} from "./walk.ts";
+
+// Rare heartbeats keep the bill of a request the same on a busy machine.
+const cluster = useCluster({ vars: { ...vars, HEARTBEAT_MS: "2000", ELECTION_TIMEOUT_MS: "8000" } });
+const send: Send = ({ path, ...init }) => fetch(cluster.url + path, init);
+
+/** The most that one request may be billed, with room for background tasks. docs/guides/fan-out.md states the figures of an anonymous one. */
+const bounds = {
+  anonymous: { workerRequests: 9, requests: 60, rowsWritten: 40, rowsRead: 1_000 },
+  tenant: { workerRequests: 31, requests: 80, rowsWritten: 80, rowsRead: 2_000 },
+};
+
+/** The operations whose requests here can't succeed, with the reason. */
+const unserved: Readonly<Record<string, string>> = {
+  openSession: "a session is a WebSocket, whose limits `sessions/` tests",
+};
+
+async function statusOf(probe: Probe): Promise<number> {
+  const answer = await send(probe);
+  await answer.arrayBuffer();
+  return answer.status;
+}
+
+/** Makes a log, and a subscription of the same name for the routes that need one. */
+async function prepare(path: string, log: string): Promise<void> {
+  await makeLog(send, log, ["x"]);
+  if (!path.includes("/subscriptions/")) return;
+  await arrange(send, "PUT", `logs/${log}-wakes`, { content_type: "application/json" });
+  const subscription = { type: "pull-wake", pattern: `${log}/*`, wake_stream: `${log}-wakes` };
+  await arrange(send, "PUT", `stream/__ds/subscriptions/${log}`, subscription);
+  await arrange(send, "PUT", `stream/${log}/news`, "x");
+}
+
+beforeAll(() => makeFullLog(send, "acme", 7, "x".repeat(530_000)));
+
+test.each(operations)("$operationId is billed within the bounds", async (operation) => {
+  const { operationId, method, path } = operation;
+  const log = method === "GET" && !path.includes("/subscriptions/") ? "acme" : `acme-${operationId}`;
+  if (log !== "acme") await prepare(path, log);
+  const statuses: number[] = [];
+  for (const [caller, most] of [
+    [anonymous, bounds.anonymous],
+    [await tenant("acme"), bounds.tenant],
+  ] as const)
+    for (const probe of probesOf(operation, { log, caller, text: "x" })) {
+      await cluster.platform.beginDay();
+      const status = await statusOf(probe);
+      if (caller !== anonymous) statuses.push(status);
+      const usage = await cluster.platform.usage();
+      for (const item of Object.keys(most) as (keyof typeof most)[])
+        expect.soft(usage[item], `${item} of ${titleOf(probe)}`).toBeLessThanOrEqual(most[item]);
+    }
+  // An invalid request would prove nothing. A new route may need an example in the document, or a body in `walk.ts`.
+  const isReached = statuses.some((status) => status < 300 || status === 401 || status === 403);
+  expect(isReached, `answered with ${statuses}`).toBe(!(operationId in unserved));
+});
+
+test("a read that declares a body is answered without it", async () => {
+  const headers = { ...anonymous, "Content-Length": "16000000" };
+  const request = get(`${cluster.url}/v1/logs/acme/records`, {
+    headers,
+    signal: AbortSignal.timeout(25_000),
+  });
+  const [{ statusCode }] = await once(request, "response");
+  request.destroy();
+  expect(statusCode).toBe(200);
+});
+
+async function nodeBytes(): Promise<number> {
+  const answer = await send({ method: "GET", path: "/v1/cluster", headers: admin });
+  const { members } = (await answer.json()) as { members: { storage_bytes: number }[] };
+  return Math.max(...members.map((member) => member.storage_bytes));
+}
+
+const [rounds, quotaBytes] = [12, 2_000_000];
+/** Obsolete rows that a node may keep until it collects them, bytes. */
+const garbageBytes = 4_194_304;
+
+test.each(operations.filter(({ requestBody }) => requestBody))(
+  "$operationId, again and again, leaves no more in a node than the tenant's quota",
+  async (operation) => {
+    const log = `quota-${operation.operationId}`;
+    await prepare(operation.path, log);
+    await arrange(send, "POST", `logs/${log}/records`, { records: Array(rounds).fill({ data: "x" }) });
+    const before = await nodeBytes();
+    for (const [caller, times] of [
+      [anonymous, 1],
+      [await tenant(log, { bytes: quotaBytes }), rounds],
+    ] as const)
+      for (let position = 1; position <= times; position += 1) {
+        const probes = probesOf(operation, { log, caller, position, text: "x".repeat(900_000) });
+        // The last type of body is the most general one, and so the largest.
+        await statusOf(probes.findLast(({ path }) => path === probes[0]?.path) as Probe);
+      }
+    await expect.poll(nodeBytes).toBeLessThanOrEqual(before + quotaBytes + garbageBytes);
+  },
+);

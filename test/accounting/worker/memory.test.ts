@@ -1,0 +1,137 @@
+/** Compares the memory that requests really hold with what their senders are charged, wherever a request can be kept waiting. */
+import { setImmediate } from "node:timers/promises";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { beforeAll, expect, test } from "vitest";
+import type { Env } from "../../../src/http/env.ts";
+import { SMALL_BYTES } from "../../../src/http/payer.ts";
+import { answerWish } from "../../../src/routing/page-cache.ts";
+import { createApi } from "../../../src/routing/visit.ts";
+import { StandInCache } from "../../../src/strict/cache.ts";
+import { createWholeApp } from "../../../src/timberline.ts";
+import { FakeNodes } from "../../api/fake-nodes.ts";
+import { unreachable } from "../../api/harness.ts";
+import {
+  anonymous,
+  makeFullLog,
+  makeLog,
+  operations,
+  type Probe,
+  probesOf,
+  type Send,
+  tenant,
+  titleOf,
+  vars,
+} from "../walk.ts";
+
+setFlagsFromString("--expose-gc");
+setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+const collectGarbage: (options?: { type: "minor" }) => void = runInNewContext("gc");
+
+const text = "x".repeat(600_000);
+/** How many equal requests are in flight. */
+const copies = 4;
+/** What may go uncounted, bytes: far less than one page or body for each request. */
+const uncountedMax = copies * SMALL_BYTES + 2 * text.length;
+
+/** Nodes whose calls wait until the test lets them go on. */
+class SlowNodes extends FakeNodes {
+  waiting: (() => void)[] | null = null;
+
+  override ask: FakeNodes["ask"] = async (address, request, options) => {
+    if (this.waiting !== null) await new Promise<void>((resolve) => this.waiting?.push(resolve));
+    return super.ask(address, request, options).finally(() => this.asked.splice(0));
+  };
+}
+
+const nodes = new SlowNodes();
+/** There is no dispatcher here, so the routes of subscriptions run only up to their call to it. */
+const env = { ...vars, DELIVERERS: unreachable } as Env;
+let now = 0;
+const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep: () => setImmediate() });
+const app = createWholeApp(api);
+const cache = new StandInCache(() => now);
+const TimberlineCache = {
+  fetch: (request: Request) => cache.fetch(request, () => answerWish(request, env, api, async () => null)),
+  purge: async () => {},
+};
+const execution = { exports: { TimberlineCache }, waitUntil: () => {} } as unknown as ExecutionContext;
+
+const send: Send = async ({ path, body, ...init }) => {
+  // A request would keep a copy of a body that is not a stream.
+  const pull = (sent: ReadableStreamDefaultController): void => {
+    sent.enqueue(new Uint8Array(Buffer.from(body ?? "")));
+    sent.close();
+  };
+  const streamed = body && { body: new ReadableStream({ pull }, { highWaterMark: 0 }), duplex: "half" };
+  return app.fetch(new Request(`http://log.test${path}`, { ...init, ...streamed }), env, execution);
+};
+
+function uncounted(): number {
+  const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
+  return heap + buffers - api.held.total;
+}
+
+/** The memory without any request, when it was last measured. */
+let atRest = 0;
+
+/** The most bytes that copies of a request hold and nobody pays for: during each call to a node, and while their readers pause. */
+async function mostUncounted(probe: Probe): Promise<number> {
+  now += 3_000;
+  let most = 0;
+  const look = (): void => {
+    // A full collection is slow, and is needed only if the memory with its garbage is too much.
+    const isWithin = (): boolean => uncounted() - atRest <= uncountedMax;
+    if (!isWithin()) collectGarbage({ type: "minor" });
+    if (isWithin()) return;
+    collectGarbage();
+    most = Math.max(most, uncounted());
+  };
+  await inFlight(probe, look);
+  expect(api.held.total, `${titleOf(probe)} gives its room back`).toBe(0);
+  if (most === 0) return 0;
+  // Loaded code and cached pages stay.
+  await setImmediate();
+  collectGarbage();
+  atRest = uncounted();
+  return most - atRest;
+}
+
+async function inFlight(probe: Probe, look: () => void): Promise<void> {
+  const waiting: (() => void)[] = [];
+  nodes.waiting = waiting;
+  const answers: Response[] = [];
+  for (let at = 0; at < copies; at += 1) void send(probe).then((answer) => answers.push(answer));
+  while (answers.length < copies) {
+    await setImmediate();
+    if (waiting.length > 0) look();
+    for (const goOn of waiting.splice(0)) goOn();
+  }
+  nodes.waiting = null;
+  look();
+  const readers = answers.flatMap(({ body }) => body?.getReader() ?? []);
+  // A fake node sends nothing over a socket.
+  if (nodes.sockets.splice(0).length === 0) {
+    for (const reader of readers) await skip(reader, 1.5 * text.length);
+    await setImmediate();
+    if (api.held.total > 0) look();
+  }
+  for (const reader of readers) await reader.cancel();
+}
+
+async function skip(reader: ReadableStreamDefaultReader<Uint8Array>, bytes: number): Promise<void> {
+  for (let left = bytes; left > 0; ) left -= (await reader.read()).value?.length ?? left;
+}
+
+const callers = [anonymous, await tenant("acme")];
+let logs = 0;
+
+beforeAll(() => makeFullLog(send, "acme", 3, text));
+
+test.each(operations)("$operationId holds no memory that its sender does not pay for", async (operation) => {
+  const log = operation.method === "GET" ? "acme" : `acme-${logs++}`;
+  if (log !== "acme") await makeLog(send, log, ["x"]);
+  for (const caller of callers)
+    for (const probe of probesOf(operation, { log, caller, text }))
+      expect.soft(await mostUncounted(probe), titleOf(probe)).toBeLessThanOrEqual(uncountedMax);
+});
