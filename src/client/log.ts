@@ -226,7 +226,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Sets the fencing token: appends with another one are refused from now on.
+   * Sets the fencing token: appends with another one are refused from now on. The answer's `tail` is the position at which the
+   * token took effect, also if it was set already.
    * @param token the new token; null: none
    * @param options `expected`: only if this is the current token (null: none)
    * @example await log.fence("writer-2", { expected: "writer-1" });

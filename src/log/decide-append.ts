@@ -180,11 +180,16 @@ function isSame(a: ProducerTuple, b: ProducerTuple): boolean {
   return a.id === b.id && a.epoch === b.epoch && a.seq === b.seq;
 }
 
+/** A writer that takes over needs the position at which its token took effect, so each attempt gets the answer of the first. */
 export function decideFence({ token, expected }: FenceCommand, subject: Subject): Decision {
-  const { fencingToken } = subject.life.state;
+  const { fencingToken, fencedAt, earliest, closed } = subject.life.state;
   if (expected !== undefined && expected !== fencingToken)
     return refuse({ reason: "fenced", fencingToken, tail: subject.tail.seq });
-  return token === fencingToken ? unchanged(subject) : change(subject, { fencingToken: token });
+  if (token !== fencingToken)
+    return change(subject, { fencingToken: token, fencedAt: { tail: subject.tail.seq, earliest, closed } });
+  if (fencedAt === undefined) return unchanged(subject);
+  const { tail, ...then } = fencedAt;
+  return answer({ ...altered(subject, then), tail, duplicate: true });
 }
 
 export function decideRenew({ touch }: RenewCommand, subject: Subject): Decision {

@@ -78,7 +78,7 @@ export interface Altered {
   readonly kind: "altered";
   readonly tail: Seq;
   readonly state: LogState;
-  /** A producer's retry of the batch that had closed the log. */
+  /** A producer's retry of the batch that had closed the log, or a fence whose token was set already: see `FencedAt`. */
   readonly duplicate: boolean;
 }
 

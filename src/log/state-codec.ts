@@ -10,7 +10,7 @@ import {
   tuple,
   unpack,
 } from "./packed.ts";
-import type { ChangeTimes, Fork, LogState, ProducerTuple } from "./types.ts";
+import type { ChangeTimes, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
 export const producerCodec = tuple<ProducerTuple>({ id: toText, epoch: toNatural, seq: toNatural });
 
@@ -26,7 +26,9 @@ const forkCodec = tuple<Fork>({
 });
 
 /** Most logs never change their state, and three timestamps would almost double its size. Null: all three are `createdAt`. */
-type StoredState = Omit<LogState, "changedAt" | "slot" | "isPublic"> & { changedAt: ChangeTimes | null };
+type StoredState = Omit<LogState, "changedAt" | "slot" | "isPublic" | "fencedAt"> & {
+  changedAt: ChangeTimes | null;
+};
 
 const stateCodec = tuple<StoredState>({
   start: toPosition,
@@ -49,24 +51,28 @@ const stateCodec = tuple<StoredState>({
   changedAt: nullable(tuple({ life: toNatural, fencingToken: toNatural, settings: toNatural })),
 });
 
-/** The place of a state's slot, which `isPublic` follows. Few states have these two, so they are stored only if they are needed. */
+const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
+
+/** The place of a state's slot, which `isPublic` and `fencedAt` follow. Few states have these, so they are stored only if they are needed. */
 const slotAt = 18;
 
 /** A log's state, as stored in its rows. */
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
-  if (state.isPublic) return pack([...fields, state.slot ?? null, true]);
-  return pack(state.slot === undefined ? fields : [...fields, state.slot]);
+  const { slot = null, isPublic, fencedAt = null } = state;
+  const rare = [slot, isPublic || null, fencedAt && fencedAtCodec.write(fencedAt)];
+  return pack([...fields, ...rare.slice(0, rare.findLastIndex((field) => field !== null) + 1)]);
 }
 
 /** Decodes what `encodeLogState` gave. Throws `CodecError`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
   const fields = unpack(bytes);
   const state = stateCodec.read(fields);
-  const slot = fields[slotAt] ?? null;
+  const [slot = null, isPublic = null, fencedAt = null] = fields.slice(slotAt);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
-  if (fields[slotAt + 1] !== undefined) Object.assign(state, { isPublic: toBoolean(fields[slotAt + 1]) });
+  if (isPublic !== null) Object.assign(state, { isPublic: toBoolean(isPublic) });
+  if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, { changedAt: changedAt ?? { life: at, fencingToken: at, settings: at } });
 }

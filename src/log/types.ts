@@ -76,6 +76,15 @@ export interface LogState extends Settings {
   readonly changedAt: ChangeTimes;
   /** The slot of a log that is no fork, and was made in another group than that of its name. */
   readonly slot?: number;
+  /** Absent if no fence has changed the token since the log was created or restored. */
+  readonly fencedAt?: FencedAt;
+}
+
+/** The log at the moment when its fencing token took effect. A repeated fence answers with this. */
+export interface FencedAt {
+  readonly tail: Seq;
+  readonly earliest: Seq;
+  readonly closed: boolean;
 }
 
 /** When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the leader at that time. */
@@ -338,6 +347,7 @@ export type FinalState = Omit<
   | "restored"
   | "changedAt"
   | "slot"
+  | "fencedAt"
 >;
 
 /** A replicated entry: a command after the leader has decided everything that could differ between nodes. */

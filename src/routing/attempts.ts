@@ -161,7 +161,7 @@ export class Attempts {
  * Whether a command that may have happened can be sent again: two attempts must have the same effect as one, and a refusal of the
  * second attempt must also be true of the first. Other commands may come in between. A second delete would delete a log that was
  * created since. A second append without a producer would append twice. A second write with a condition would be refused because
- * of the first write. A second move of a consumer would be refused if another client has leased the consumer since. Creating,
+ * of the first write. A second move or release of a consumer would be refused if another client has leased it since. Creating,
  * trimming, closing, fencing, leasing and restoring can be repeated: the caller has no answer yet, and still wants this state. If
  * its client has given up and something newer has happened, the leader refuses the command (`isOvertaken`).
  */
@@ -181,7 +181,7 @@ export function canRepeat(command: Command): boolean {
     case "document":
       return command.expectedVersion === null;
     case "consumer":
-      return command.expectedVersion === null && command.position === null;
+      return command.expectedVersion === null && command.position === null && command.leaseMs !== 0;
     case "delete":
       return false;
   }

@@ -137,7 +137,15 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
     consumers.kind === "documents"
       ? consumers.documents.map(({ key, value }) => [key, decodeConsumer(value).position])
       : [];
-  const { fork: from, restored: _, trimmedBytes: __, archived: ___, changedAt: ____, ...rest } = state;
+  const {
+    fork: from,
+    restored: _,
+    trimmedBytes: __,
+    archived: ___,
+    changedAt: ____,
+    fencedAt: _____,
+    ...rest
+  } = state;
   const described = archive.ask({ kind: "describe", name: it }, everything);
   const bytes = described.kind === "description" ? described.bytes : null;
   const source = from && { ...from, source: 0, lineage: from.lineage.map(({ until }) => until) };

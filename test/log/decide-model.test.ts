@@ -59,6 +59,8 @@ class ModelLog {
   earliest = 0;
   closed = false;
   token: string | null = null;
+  /** The answer to the fence that set the token. */
+  fenced: object | null = null;
   writerSeq: string | null = null;
   /** By producer, its batches in order. */
   done = new Map<string, Done[]>();
@@ -89,6 +91,7 @@ class ModelLog {
       // A new life does not depend on the clocks of the old ones.
       this.time = now;
       this.done.clear();
+      this.fenced = null;
       Object.assign(this, { exists: true, earliest: this.tail, closed: false, token: null, writerSeq: null });
     }
     return { kind: "created", fresh, tail: this.tail };
@@ -103,9 +106,11 @@ class ModelLog {
 
   #fence(token: string | null, expected: string | null, now: number): object | string {
     if (expected !== this.token) return "fenced";
-    if (token !== this.token) this.#advance(now);
+    if (token === this.token) return this.fenced ?? this.#altered();
+    this.#advance(now);
     this.token = token;
-    return this.#altered();
+    this.fenced = this.#altered();
+    return this.fenced;
   }
 
   #close(producer: AppendCommand["producer"], now: number): object | string {

@@ -47,11 +47,14 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
   changedAt: fc.record({ life: natural, fencingToken: natural, settings: natural }),
 });
 
-const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean()).map(
-  ([rest, slot, isPublic]): LogState => ({
+const fenced = fc.option(fc.record({ tail: seq, earliest: seq, closed: fc.boolean() }), { freq: 2 });
+
+const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean(), fenced).map(
+  ([rest, slot, isPublic, fencedAt]): LogState => ({
     ...rest,
     ...(slot !== null && { slot }),
     ...(isPublic && { isPublic }),
+    ...(fencedAt && { fencedAt }),
   }),
 );
 

@@ -239,7 +239,9 @@ export const deleteLog = route({
 export const changedOutput = z
   .object({
     ...logOutput.pick({ earliest: true, tail: true, closed: true, fencing_token: true }).shape,
-    duplicate: z.boolean().describe("The producer had closed the log already."),
+    duplicate: z
+      .boolean()
+      .describe("The producer had closed the log already, or an earlier fence had set this token."),
   })
   .openapi("LogChanged", {
     example: { earliest: 1, tail: 2, closed: false, fencing_token: null, duplicate: false },
@@ -282,7 +284,8 @@ const fenceInput = z
 /** `POST …/logs/{log}/fence`. */
 export const fenceLog = route({
   summary: "Set the fencing token",
-  description: "Writers that send another token are refused from now on. Writers that send none are not.",
+  description:
+    "Writers that send another token are refused from now on. Writers that send none are not. The answer shows the log at the moment when the token took effect, also if the fence is repeated.",
   allows: "append",
   problems: [...noWrite, "fenced"],
   params: logParams,

@@ -194,6 +194,7 @@ export class Replay {
       fencingToken,
       writerSeq,
       changedAt,
+      ...(fencingToken !== life.state.fencingToken && { fencedAt: { tail: life.tail, earliest, closed } }),
       ...(life.name === LATE_LOG && { retention: state.retention }),
     };
     const same = JSON.stringify({ ...life.state, ...allowed }) === JSON.stringify(state);

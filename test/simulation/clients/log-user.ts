@@ -25,7 +25,8 @@ export abstract class LogUser extends Client {
   #heard(log: LogHistory, outcome: Outcome | Failure): void {
     if (outcome.kind === "created" || outcome.kind === "altered") {
       log.isThere = true;
-      log.knownTail = outcome.tail;
+      // A repeated fence answers with an earlier tail.
+      if (outcome.kind === "created" || !outcome.duplicate) log.knownTail = outcome.tail;
     }
     const isMissing = outcome.kind === "refused" && /^log-(not-found|gone)$/.test(outcome.refusal.reason);
     if (outcome.kind === "deleted" || isMissing) log.isThere = false;
