@@ -1,3 +1,4 @@
+import { toIndex } from "../raft/types.ts";
 import { decideAppend, decideClose, decideFence, decideRenew, decideTrim } from "./decide-append.ts";
 import {
   appSnapshotDeletedAt,
@@ -51,7 +52,13 @@ export function decide(
 ): Decision {
   const decision = decideAtOnce(command, view, { now, beganAt }, home);
   const isLate = decision.kind === "propose" && isOvertaken(command, view, now, beganAt);
-  return isLate ? refuse({ reason: "overtaken" }) : decision;
+  return isLate ? refuse({ reason: "overtaken" }) : unlessDryRun(command, decision);
+}
+
+/** Turns the proposal of a dry run into an answer, so that no caller can write it. */
+function unlessDryRun(command: Command, decision: Decision): Decision {
+  if (decision.kind === "answer" || command.kind !== "create" || !command.isDryRun) return decision;
+  return { kind: "answer", outcome: decision.outcome(toIndex(0), 0), unwritten: decision.entry };
 }
 
 /** Whether the log changed after `beganAt`, so that the command can't have been meant for the log as it is now. */

@@ -17,7 +17,10 @@ import type { Life, LogView, Tail } from "./view.ts";
  * The leader's decision on a command. It is based on the entries so far, and the caller learns of it only once all of them are
  * committed in the leader's term. An answer writes nothing.
  */
-export type Decision = Proposal | { readonly kind: "answer"; readonly outcome: Outcome };
+export type Decision =
+  | Proposal
+  /** `unwritten` is the entry that a dry run would have proposed. */
+  | { readonly kind: "answer"; readonly outcome: Outcome; readonly unwritten?: LogEntry };
 
 /** An entry to replicate. `outcome` is called once the entry is committed. */
 export interface Proposal {

@@ -155,6 +155,8 @@ export interface CreateCommand {
    */
   readonly existing: "keep" | "set" | "match";
   readonly sets: readonly ("retention" | "archive" | "isPublic")[];
+  /** The command is decided and answered as usual, but nothing is written. */
+  readonly isDryRun?: true;
 }
 
 /** Where a fork branches off from its source. */

@@ -169,7 +169,7 @@ export class Groups {
       if (result.kind !== "description")
         return refused(result.kind === "log-gone" ? "source-gone" : "source-not-found");
       slot = slotOfLife(result);
-      const refusal = await this.#writeAlias(call, cluster, name, slot);
+      const refusal = await this.#writeAlias(call, cluster, command, slot);
       if (refusal !== null) return { kind: "refused", refusal };
     }
   }
@@ -178,12 +178,15 @@ export class Groups {
    * Lets a name lead to a slot of another group, unless the name was used or has an alias. The next attempt of the fork shows where
    * the name leads. Returns any other refusal.
    */
-  async #writeAlias(call: Call, cluster: Cluster, name: string, slot: number): Promise<Refusal | null> {
+  async #writeAlias(call: Call, cluster: Cluster, fork: Command, slot: number): Promise<Refusal | null> {
+    const { name } = fork;
     const home = this.#groupAt(cluster, slotOf(name));
     if (home === this.#groupAt(cluster, slot)) return null;
-    // The log of the aliases counts towards no tenant's limits, and its creation overtakes no command.
-    await this.#router.command({ ...call, carried: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
     try {
+      const foreseen = await this.#dryRun(call, cluster, fork, slot);
+      if (foreseen !== null) return foreseen;
+      // The log of the aliases counts towards no tenant's limits, and its creation overtakes no command.
+      await this.#router.command({ ...call, carried: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
       const refusal = refusalIn(await this.#router.command(call, home, aliasCommand(name, slot)));
       if (refusal === null) this.learn(cluster, name, slot);
       return refusal?.reason === "moved" || refusal?.reason === "name-taken" ? null : refusal;
@@ -191,6 +194,19 @@ export class Groups {
       if (isProblem(error, "moved")) return null;
       throw error;
     }
+  }
+
+  /** Why the group of `slot` would refuse a new fork; null: it would not. An alias is never removed, so this is asked first. */
+  async #dryRun(call: Call, cluster: Cluster, fork: Command, slot: number): Promise<Refusal | null> {
+    // A restore that fails is run again, and then needs its alias.
+    if (fork.kind !== "create") return null;
+    const there = { ...call, carried: { ...call.carried, slot } };
+    const outcome = await this.#router.command(there, this.#groupAt(cluster, slot), {
+      ...fork,
+      isDryRun: true,
+    });
+    const refusal = refusalIn(outcome);
+    return refusal?.reason === "moved" ? null : refusal;
   }
 
   #groupAt(cluster: Cluster, slot: number): Cluster {

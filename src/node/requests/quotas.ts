@@ -87,13 +87,8 @@ export class Quotas {
    * `of`; `now` never goes back.
    */
   admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
-    const growth = growthOf(entry, this.#view);
-    for (const quota of quotas) {
-      const count = this.#counts.get(quota.prefix);
-      const passed = count === undefined ? null : limitPassed(quota, count, growth);
-      if (passed !== null) return passed;
-    }
-    if (batchOf(entry) === null) return null;
+    const exceeded = this.exceeded(quotas, entry);
+    if (exceeded !== null || batchOf(entry) === null) return exceeded;
     const buckets = quotas.flatMap(({ prefix, appendsPerSecond: rate }) => {
       if (rate === null) return [];
       const key = `${rate} ${prefix}`;
@@ -102,6 +97,17 @@ export class Quotas {
     });
     if (buckets.some(({ left }) => left < 0)) return "appends-limit";
     for (const { key, left } of buckets) this.#buckets.set(key, { left, at: now });
+    return null;
+  }
+
+  /** The limit of logs or bytes that an entry would exceed; null: none. */
+  exceeded(quotas: readonly Quota[], entry: LogEntry): FailureReason | null {
+    const growth = growthOf(entry, this.#view);
+    for (const quota of quotas) {
+      const count = this.#counts.get(quota.prefix);
+      const passed = count === undefined ? null : limitPassed(quota, count, growth);
+      if (passed !== null) return passed;
+    }
     return null;
   }
 

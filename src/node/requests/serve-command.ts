@@ -6,7 +6,7 @@ import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
 import { formatOf } from "../../log/format-of.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import { isRefused, type Outcome } from "../../log/outcome.ts";
-import type { Command } from "../../log/types.ts";
+import type { Command, LogEntry } from "../../log/types.ts";
 import { lowered } from "../../soft-invariant.ts";
 import { answerTo } from "../../transport/answers.ts";
 import type {
@@ -80,10 +80,18 @@ function serveAs(
   const home = { slots: parts.splits.slotsAt(lastIndex), slot: shares[0]?.caller.slot };
   const decision = decide(command, parts.logs, parts.host.now(), beganAt, home);
   if (decision.kind === "propose") return propose(parts, command.name, decision, shares);
+  const lack = decision.unwritten && lackOfRoom(parts, decision.unwritten, shares[0]?.caller.quotas ?? []);
+  if (lack) return failAll(parts, lack, shares);
   const answer = toAnswer(decision.outcome);
   for (const { ticket } of shares.map(({ caller }) => caller))
     confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
   return isRefused(decision.outcome) ? answer : null;
+}
+
+/** Why the entry of a dry run would not fit; null: it would. */
+function lackOfRoom(parts: MemberParts, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
+  const fits = parts.storageLimit.takes(entry, encodeLogEntry(entry).byteLength, parts.logs);
+  return parts.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
 }
 
 function propose(

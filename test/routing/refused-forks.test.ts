@@ -1,0 +1,67 @@
+import { beforeEach, expect, test } from "vitest";
+import type { Env } from "../../src/http/env.ts";
+import { Problem } from "../../src/http/problem.ts";
+import { type Limits, noLimits } from "../../src/log/documents.ts";
+import { aliasOf } from "../../src/log/slot.ts";
+import { createCommand, plainSettings } from "../../src/log/state.ts";
+import type { CreateCommand } from "../../src/log/types.ts";
+import { ownCluster } from "../../src/routing/cluster.ts";
+import { createApi } from "../../src/routing/visit.ts";
+import { appendTo, everything } from "../storage/fixture.ts";
+import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+
+const [name = ""] = namesIn(0);
+const [sourceName = ""] = namesIn(3);
+const { count, records } = appendTo(name, { bytes: 2_000 });
+
+let nodes: FleetNodes;
+
+const at = (anchor: number) => ({ fork: { sourceName, anchor, at: null, subOffset: 0 } });
+const alias = () => aliasOf(name, nodes.fleet.host("main/1").storage.view(everything));
+
+/** Forks a log of another shard as a tenant, and says in one word what came of it. */
+async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {}): Promise<string> {
+  const { world } = nodes;
+  const env = { LOCAL: "on" } as Env;
+  const carried = { tenant: "log-", limits: { ...noLimits, ...limits } };
+  const call = {
+    env,
+    nodes: world.nodes(env),
+    deadline: world.now() + 10_000,
+    beganAt: null,
+    place: null,
+    carried,
+  };
+  try {
+    const outcome = await createApi(world).groups.command(call, ownCluster(env), createCommand(name, parts));
+    return outcome.kind === "refused" ? outcome.refusal.reason : outcome.kind;
+  } catch (error) {
+    if (error instanceof Problem) return error.kind;
+    throw error;
+  }
+}
+
+beforeEach(async () => {
+  nodes = new FleetNodes();
+  const api = nodes.isolate();
+  await api.send("PUT", `/v1/logs/${sourceName}`);
+  await api.appendRecords(sourceName, { data: "first" });
+  await api.sendJson("POST", `/v1/logs/${sourceName}/trim`, { before: 1 });
+  nodes.split();
+});
+
+test.each([
+  ["beyond-tail", at(2), {}],
+  ["trimmed", at(0), {}],
+  ["content-type-mismatch", { ...at(1), settings: { ...plainSettings, contentType: "text/csv" } }, {}],
+  ["quota-exceeded", at(1), { logs: 1 }],
+  ["quota-exceeded", { ...at(1), batch: { count, records } }, { bytes: 3_000 }],
+])("a fork in another shard that gets %s leaves no alias", async (reason, parts, limits) => {
+  expect([await fork(parts, limits), alias()]).toEqual([reason, null]);
+});
+
+test("the dry run of a fork uses none of its tenant's limits", async () => {
+  const limits = { logs: 2, bytes: 4_500, appendsPerSecond: 1 };
+  expect(await fork({ ...at(1), batch: { count, records } }, limits)).toBe("created");
+  expect(alias()).not.toBeNull();
+});
