@@ -153,6 +153,8 @@ function viewOf(batches: readonly Batch[]): LogView {
     tail: () => tail,
     batchAt: (_, seq) => batches[seq] ?? null,
     lastBatch: () => last,
+    batchStoredBy: (_log, _producer, time, after) =>
+      batches.find(({ timestamp, index }) => timestamp <= time && index > (after ?? 0)) ?? null,
     batch: (_log, _producer, _epoch, seq) => batches.find((batch) => batch.seq === seq) ?? null,
   };
 }

@@ -139,6 +139,35 @@ function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | nu
   return last;
 }
 
+/**
+ * Whether a producer's next batch may be a late attempt from before the log forgot that producer. If the producer has begun again at 0
+ * in the same epoch, such an attempt fits the new numbers. It would be stored twice, and the new batch with its number would be
+ * lost. So the log must have known the producer when the request began.
+ */
+export function predatesProducer(
+  command: AppendCommand | CloseCommand,
+  subject: Subject,
+  beganAt: number,
+): boolean {
+  const { producer } = command;
+  const { life, view, now } = subject;
+  if (producer === null || producer.seq === 0 || !mayHaveForgotten(subject)) return false;
+  if (command.kind === "append" && command.followsFirstBatch) return false;
+  const lastAt = remembered(producer, subject)?.timestamp ?? 0;
+  // The clock of an earlier leader may have been ahead.
+  if (lastAt <= beganAt || lastAt > now) return false;
+  let known = view.batchStoredBy(life.id, producer.id, beganAt);
+  while (known !== null && isForgotten(known, subject))
+    known = view.batchStoredBy(life.id, producer.id, beganAt, known.index);
+  return known === null;
+}
+
+/** Whether a deleted log of this name had records, or the log is old enough to have forgotten a trimmed batch. */
+function mayHaveForgotten({ life, now }: Subject): boolean {
+  const { beyond, start, earliest, createdAt } = life.state;
+  return beyond > 0 || (earliest > start && createdAt < now - PRODUCER_MEMORY_MS);
+}
+
 /** Whether a batch is trimmed, and older than the log's memory. Its row can't tell: each node removes it at another time, or never. */
 const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
   start + count <= subject.life.state.earliest &&

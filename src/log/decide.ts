@@ -1,5 +1,12 @@
 import { toIndex } from "../raft/types.ts";
-import { decideAppend, decideClose, decideFence, decideRenew, decideTrim } from "./decide-append.ts";
+import {
+  decideAppend,
+  decideClose,
+  decideFence,
+  decideRenew,
+  decideTrim,
+  predatesProducer,
+} from "./decide-append.ts";
 import {
   appSnapshotDeletedAt,
   consumerChangedAt,
@@ -78,7 +85,9 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   if (command.kind === "create") times.push(changedAt.settings);
   if (command.kind === "consumer") times.push(consumerChangedAt(command, life, view, now));
   if (command.kind === "snapshot") times.push(appSnapshotDeletedAt(life, view));
-  return times.some(isNewer);
+  if (times.some(isNewer)) return true;
+  const isOfProducer = "producer" in command && command.producer !== null;
+  return isOfProducer && predatesProducer(command, { life, tail: view.tail(life.id), view, now }, beganAt);
 }
 
 /** The times of `decide`. */

@@ -76,7 +76,7 @@ export function isIncomplete({ state: { restored } }: Pick<Life, "state">): bool
 }
 
 type CreateParts = Partial<Omit<CreateCommand, "kind" | "name">>;
-type AppendParts = Partial<Omit<AppendCommand, "kind" | "name" | keyof Batch>>;
+type AppendParts = Partial<Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | keyof Batch>>;
 
 /** A command that creates a log unless it exists. What `parts` leaves out has its default. */
 export function createCommand(name: string, parts: CreateParts = {}): CreateCommand {

@@ -200,6 +200,8 @@ export interface AppendCommand extends Batch {
   readonly writerSeq: string | null;
   /** Close the log with this batch. */
   readonly closes: boolean;
+  /** A session has sent this batch right behind its producer's batch 0, so the two are of one numbering. No client can set it. */
+  readonly followsFirstBatch?: true;
 }
 
 /** Drops the records before `before`. */

@@ -64,6 +64,8 @@ export interface LogView {
   volumes(log: LogId, from: number, limit: number): readonly Volume[];
   /** The last batch of a producer by (epoch, seq), among the entries after `after`. */
   lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null;
+  /** Any batch of a producer with a timestamp of at most `time`, among the entries after `after`. */
+  batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null;
   /** The newest batch of a producer with this epoch and seq. A producer that was forgotten uses its numbers again. */
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
   document(log: LogId, key: string): Document | null;

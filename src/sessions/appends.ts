@@ -7,6 +7,7 @@ import { refusalProblem } from "../routing/refusal.ts";
 import type { AnswerOf } from "../transport/answers.ts";
 import type { CommandRequest, CommandsRequest, Failure } from "../transport/protocol.ts";
 import { type AskableNode, answered, isUndone, mayHaveHappened, patienceMs, retryMs } from "./ask.ts";
+import { FirstBatches } from "./first-batches.ts";
 import type { AppendMessage } from "./input.ts";
 import { sessionLimits } from "./protocol.ts";
 
@@ -90,9 +91,10 @@ export class AppendQueue {
   /** Sends the waiting appends, until none is left. */
   async #work(log: string, waiting: Waiting[]): Promise<void> {
     this.#logs.set(log, waiting);
+    const firstBatches = new FirstBatches();
     while (waiting.length > 0) {
       if (this.#together > 1) await this.#node.pause(gatherMs);
-      const appends = waiting.splice(0, fitting(waiting));
+      const appends = firstBatches.flag(waiting.splice(0, fitting(waiting)), this.#node.now());
       this.#together = appends.length;
       await this.#ask(log, appends).catch((error: unknown) => {
         for (const { reject } of appends) reject(error);

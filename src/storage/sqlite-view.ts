@@ -87,10 +87,23 @@ export class SqliteView implements LogView {
   }
 
   lastBatch(log: LogId, producer: string, after = 0): ProducerBatch | null {
+    return this.#lastBatch("+idx > ?", log, producer, after);
+  }
+
+  batchStoredBy(log: LogId, producer: string, time: number, after = 0): ProducerBatch | null {
+    return this.#lastBatch("+idx > ? AND timestamp <= ?", log, producer, after, time);
+  }
+
+  #lastBatch(
+    where: string,
+    log: LogId,
+    producer: string,
+    ...bindings: readonly number[]
+  ): ProducerBatch | null {
     const newest = `
-      WHERE log = ? AND producer = ? AND +idx > ? AND idx <= ?
+      WHERE log = ? AND producer = ? AND ${where} AND idx <= ?
       ORDER BY producer_epoch DESC, producer_seq DESC LIMIT 1`;
-    const header = readHeader(this.#sql, newest, log, producer, after, this.#upTo);
+    const header = readHeader(this.#sql, newest, log, producer, ...bindings, this.#upTo);
     return header && toProducerBatch(header);
   }
 

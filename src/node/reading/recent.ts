@@ -100,6 +100,8 @@ export class RecentLogs implements LogView {
   readonly #tails = new Map<LogId, Tail>();
   /** The last batch of each producer, by its log and id. */
   readonly #batches = new Map<string, ProducerBatch>();
+  /** The last result of `batchStoredBy` for each producer. */
+  readonly #earlierBatches = new Map<string, ProducerBatch>();
 
   constructor(at: Viewpoint, storage: Storage, rememberedMax = 2_000) {
     this.#at = at;
@@ -118,6 +120,15 @@ export class RecentLogs implements LogView {
   lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null {
     if (after !== undefined) return this.#rows.lastBatch(log, producer, after);
     return this.#recall(this.#batches, keyOf(log, producer), () => this.#rows.lastBatch(log, producer));
+  }
+
+  batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null {
+    const key = keyOf(log, producer);
+    const known = this.#earlierBatches.get(key);
+    if (known && (known.timestamp > time || known.index <= (after ?? 0))) this.#earlierBatches.delete(key);
+    return this.#recall(this.#earlierBatches, key, () =>
+      this.#rows.batchStoredBy(log, producer, time, after),
+    );
   }
 
   readonly lifeOf: LogView["lifeOf"] = (...args) => this.#rows.lifeOf(...args);
@@ -161,6 +172,7 @@ export class RecentLogs implements LogView {
     this.#lives.clear();
     this.#tails.clear();
     this.#batches.clear();
+    this.#earlierBatches.clear();
   }
 
   get #rows(): LogView {

@@ -1,0 +1,98 @@
+import { describe, expect, it, vi } from "vitest";
+import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
+import { createCommand } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
+import { AppendQueue } from "../../src/sessions/appends.ts";
+import type { AskableNode } from "../../src/sessions/ask.ts";
+import { SqliteView } from "../../src/storage/sqlite-view.ts";
+import type { Answer, Request } from "../../src/transport/protocol.ts";
+import { Leader } from "../node/leader.ts";
+import { appendTo } from "../storage/fixture.ts";
+
+const tuple = (seq: number) => ({ id: "p", epoch: 0, seq });
+const batch = (seq: number) => appendTo("a", { producer: tuple(seq) });
+
+function verdict(answer: Answer | undefined): string | undefined {
+  if (answer?.kind !== "outcome") return answer?.kind;
+  const { outcome } = answer;
+  if (outcome.kind === "refused") return outcome.refusal.reason;
+  return "duplicate" in outcome && outcome.duplicate ? "duplicate" : outcome.kind;
+}
+
+/** A node with the log "a". Each command takes a moment to reach it. */
+class Distant extends Leader {
+  constructor() {
+    super([1]);
+    this.send(createCommand("a"));
+  }
+
+  override run(request: Request): Answer | undefined {
+    this.host.pass(5);
+    return super.run(request);
+  }
+
+  send(command: Command, beganAt = this.host.now()): string | undefined {
+    return verdict(this.run({ kind: "command", command, beganAt }));
+  }
+
+  /** Sends batches whose requests begin together. */
+  pipeline(...seqs: readonly number[]): ReadonlySet<string | undefined> {
+    const beganAt = this.host.now();
+    return new Set(seqs.map((seq) => this.send(batch(seq), beganAt)));
+  }
+}
+
+const allAppended = new Set(["appended"]);
+
+const waysToForget: Readonly<Record<string, (node: Distant) => void>> = {
+  "trimmed a week ago": (node) => {
+    node.send({ kind: "trim", name: "a", before: 2 });
+    node.host.pass(PRODUCER_MEMORY_MS);
+  },
+  "deleted and created again": (node) => {
+    node.send({ kind: "delete", name: "a" });
+    node.send(createCommand("a"));
+  },
+};
+
+describe.each(Object.entries(waysToForget))("a log that was %s", (_, forget) => {
+  function forgetful(): Distant {
+    const node = new Distant();
+    expect(node.pipeline(0, 1)).toEqual(allAppended);
+    forget(node);
+    return node;
+  }
+
+  it.each<Command>([batch(2), { kind: "close", name: "a", producer: tuple(2) }])(
+    "refuses a late $kind from before its producer began again in the same epoch",
+    (late) => {
+      const node = forgetful();
+      const beganAt = node.host.now();
+      expect(node.send(late)).toBe("producer-sequence-gap");
+      expect([node.send(batch(0)), node.send(batch(1))]).toEqual(["appended", "appended"]);
+      expect([node.send(late, beganAt), node.send(batch(2))]).toEqual(["overtaken", "appended"]);
+    },
+  );
+
+  it("takes the pipelined batches of a producer that it knows, without a read for each", () => {
+    const node = forgetful();
+    node.send(batch(0));
+    expect(node.pipeline(1, 2)).toEqual(allAppended);
+    const reads = vi.spyOn(SqliteView.prototype, "batchStoredBy");
+    expect(node.pipeline(3, 4, 5)).toEqual(allAppended);
+    expect(reads).not.toHaveBeenCalled();
+    reads.mockRestore();
+  });
+
+  it("takes the batches that a session sends right behind the first one", async () => {
+    const node = forgetful();
+    const askable = {
+      now: () => node.host.now(),
+      pause: async () => {},
+      ask: (request: Request) => Promise.resolve().then(() => node.run(request)),
+    };
+    const appends = new AppendQueue(askable as unknown as AskableNode);
+    const answers = await Promise.all([0, 1, 2].map((seq) => appends.append(batch(seq))));
+    expect(new Set(answers.map(verdict))).toEqual(allAppended);
+  });
+});
