@@ -152,6 +152,7 @@ function viewOf(batches: readonly Batch[]): LogView {
     documentChangedAt: () => 0,
     tail: () => tail,
     batchAt: (_, seq) => batches[seq] ?? null,
+    oldestTombstone: () => null,
     lastBatch: () => last,
     batchStoredBy: (_log, _producer, time, after) =>
       batches.find(({ timestamp, index }) => timestamp <= time && index > (after ?? 0)) ?? null,

@@ -178,7 +178,7 @@ export class Cluster {
 export interface Limits {
   /** Each batch counts as one append. All appends of one second may come in a burst. */
   readonly appendsPerSecond: number | null;
-  /** Records that can still be read, snapshots, and 1 KiB for each log, consumer and snapshot. */
+  /** Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer, snapshot and subscription. */
   readonly bytes: number | null;
   /** Logs that exist. */
   readonly logs: number | null;

@@ -1,3 +1,4 @@
+import { type Limits, limitsJson } from "./cluster.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
@@ -28,6 +29,11 @@ export type SubscriptionSettings = {
    * @default the address of this client
    */
   readonly apiUrl?: string;
+  /**
+   * The tenant that it counts for: the prefix and the limits of that tenant's tokens. Only the cluster's admin may name one.
+   * @default the tenant of this client's token
+   */
+  readonly tenant?: { readonly prefix: string; readonly limits?: Partial<Limits> | undefined };
 } & ({ readonly webhook: string } | { readonly wakeLog: string });
 
 /** A subscription, and how far its logs are done. */
@@ -94,14 +100,15 @@ export class Subscription {
    * @example await subscription.create({ pattern: "mail/*", webhook: "https://mailer.example/hook" });
    */
   async create(settings: SubscriptionSettings, options: Signalled = {}): Promise<SubscriptionState> {
-    const { pattern, logs, from, lease, description } = settings;
+    const { pattern, logs, from, lease, description, tenant: owner } = settings;
     const target =
       "webhook" in settings
         ? { type: "webhook", webhook: { url: settings.webhook }, api_url: settings.apiUrl }
         : { type: "pull-wake", wake_stream: settings.wakeLog };
     const lease_ttl_ms = lease === undefined ? undefined : toMs(lease);
     const acks = from && Object.entries(from).map(([stream, seq]) => ({ stream, offset: offsetOf(seq) }));
-    const json = { ...target, pattern, streams: logs, acks, lease_ttl_ms, description };
+    const tenant = owner && { prefix: owner.prefix, limits: owner.limits && limitsJson(owner.limits) };
+    const json = { ...target, pattern, streams: logs, acks, lease_ttl_ms, description, tenant };
     return stateOf(await this.#connection.ask("PUT", this.#path, { json, ...options, isRepeatable: true }));
   }
 

@@ -375,7 +375,7 @@ export const problemTable = {
     status: 409,
     title: "Something newer happened first",
     description:
-      "The request was on its way for unusually long, and meanwhile its log, consumer or subscription was created, deleted or changed. So the request may not have been meant for what is there now. Nothing was written. Check the current state, and send the request again if you still want it.",
+      "The request was on its way for unusually long, and meanwhile its log, consumer or subscription was created, deleted or changed, or its producer began at 0. So the request may not have been meant for what is there now. Nothing was written. Check the current state, and send the request again if you still want it.",
   },
   "outcome-unknown": {
     status: 503,

@@ -182,8 +182,18 @@ const refused = (refusal: Refusal): Outcome => ({ kind: "refused", refusal });
 export function decideTrim({ before }: TrimCommand, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
-  if (before <= subject.life.state.earliest) return unchanged(subject);
-  return change(subject, trimmed(subject, before));
+  const { earliest } = subject.life.state;
+  if (before > earliest) return change(subject, trimmed(subject, before));
+  return keepsForgotten(subject) ? change(subject, { earliest }) : unchanged(subject);
+}
+
+/**
+ * Whether the row of a forgotten producer is left. Only a trim removes it, so a trim of no records is written too. Otherwise a tenant
+ * whose quota is full of such rows could never append again.
+ */
+export function keepsForgotten(subject: Subject): boolean {
+  const oldest = mayHaveForgotten(subject) ? subject.view.oldestTombstone(subject.life.id) : null;
+  return oldest !== null && isForgotten(oldest, subject);
 }
 
 export function decideClose({ producer }: CloseCommand, subject: Subject): Decision {

@@ -81,19 +81,23 @@ export interface Quota extends Limits {
 /** What the logs with one prefix hold. */
 export interface Usage {
   readonly logs: number;
-  /** The records that can still be read, also through forks, the snapshots, and `ITEM_BYTES` for each log and document. */
+  /** The records that can still be read, also through forks, the snapshots, and what `ITEM_BYTES` and `producerBytes` count. */
   readonly bytes: number;
 }
 
-/** The bytes that each log, each alias and each consumer counts as. A deleted one keeps a row, and so still counts. */
+/** The bytes that each log, alias, consumer and subscription counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
+
+/** The bytes that a producer counts as once its last batch has lost its records. That row has the id in its data, a column and an index. */
+export const producerBytes = (id: string): number => 128 + 3 * id.length;
 
 /** The bytes that an entry adds to a log's documents. Only a snapshot counts with its size, so only it can add less than 0. */
 export function documentGrowth({ log, key, value }: DocumentEntry, view: LogView): number {
   if (value === null) return 0;
   const old = view.document(log, key);
   const grown = key === APP_SNAPSHOT_KEY ? value.length - (old?.value.length ?? 0) : 0;
-  return grown + (old === null ? ITEM_BYTES : 0);
+  // A removed document has counted all along.
+  return grown + (old === null && view.documentChangedAt(log, key) === 0 ? ITEM_BYTES : 0);
 }
 
 const bound = nullable(toNatural);

@@ -1,3 +1,4 @@
+import { keepsForgotten } from "./decide-append.ts";
 import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
 import { isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
@@ -8,9 +9,19 @@ export function sweep(subject: Subject): LogEntry | null {
   const { life, tail, now } = subject;
   if (isExpired(life.state, tail, now)) return deletion(subject);
   const earliest = firstRetained(subject);
-  if (earliest <= life.state.earliest) return null;
+  if (earliest <= life.state.earliest) return trimOfProducers(subject);
   // Retention does not count as a use of the log, so its time to live keeps running.
   return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
+}
+
+/** How long a log must be quiet before a sweep trims it only for its forgotten producers, ms. */
+const quietMs = 3_600_000;
+
+/** See `keepsForgotten`. The entry needs the present time, which would renew a time to live. But such a log ends if it is not used. */
+function trimOfProducers(subject: Subject): LogEntry | null {
+  const { earliest, ttlSeconds } = subject.life.state;
+  const isDue = ttlSeconds === null && subject.now - subject.tail.timestamp > quietMs;
+  return isDue && keepsForgotten(subject) ? alteration(subject, { earliest }) : null;
 }
 
 /** The first record that retention keeps. The bounds on age and on bytes trim only whole batches, and only if enough is left. */

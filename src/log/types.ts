@@ -383,7 +383,7 @@ export interface AppendEntry extends EntryBase, Batch {
 /** Changes the state of a log, maybe together with an append. */
 export interface AlterEntry extends EntryBase {
   readonly kind: "alter";
-  /** Whether `earliest` moved. */
+  /** Whether `earliest` moved, or the rows of forgotten producers are to be removed. */
   readonly trims: boolean;
   readonly name: string;
   readonly log: LogId;

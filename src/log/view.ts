@@ -68,6 +68,8 @@ export interface LogView {
   batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null;
   /** The newest batch of a producer with this epoch and seq. A producer that was forgotten uses its numbers again. */
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
+  /** The oldest batch of a life that has a row, if that row is kept only for its producer. Nodes can differ in this. */
+  oldestTombstone(log: LogId): ProducerBatch | null;
   document(log: LogId, key: string): Document | null;
   /** When a document was last set or removed, ms since the epoch; 0: never. */
   documentChangedAt(log: LogId, key: string): number;

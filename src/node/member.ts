@@ -426,7 +426,8 @@ export class Member {
     this.#logs.forget();
     // A cycle that only removes rows does not wait for the disk. So a pause comes before the next removal.
     this.#wrote ??= "removed";
-    if (!this.#compaction.isClean) this.#removeMoreSoon();
+    if (this.#compaction.isClean) this.#parts.quotas.collected();
+    else this.#removeMoreSoon();
   }
 
   /** Frees space even if nothing else happens. If the timer is lost, the next event continues the removal. */

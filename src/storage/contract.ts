@@ -9,7 +9,7 @@ import type { Entry, HardState, Index, LogReader, SleepMark, SnapshotMark, Term 
  * later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at all.
  *
  * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`, `freed`, `lastFreeing`
- * and `deadBytes` don't, because they only say where to look.
+ * and `deadBytes` don't, because they only say where to look, and `keys`, which only counts.
  */
 export interface Storage extends LogReader {
   /**
@@ -69,6 +69,8 @@ export interface Storage extends LogReader {
   holdings(range: NameRange): readonly Holding[];
   /** Documents of one log, in code point order of their keys. */
   documents(range: DocumentRange): readonly Document[];
+  /** Like `documents`, but only the keys, and also those of removed documents. */
+  keys(range: DocumentRange): readonly string[];
   /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
   steps(): readonly Document[];
   /**
@@ -134,6 +136,8 @@ export interface Holding extends LogHead {
   readonly documents: number;
   /** The size of the entry that holds the log's snapshot, bytes; 0: it has none. */
   readonly appSnapshotBytes: number;
+  /** The sum of `producerBytes` over the batches that this node keeps only for their producers. */
+  readonly producerBytes: number;
   /** Whether `LogView.forksOf` finds any. */
   readonly hasForks: boolean;
 }

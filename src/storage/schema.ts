@@ -97,8 +97,10 @@ const entries = `
 /**
  * The record up to which a log's batches are gone or have lost their records. The last batch of each producer stays without
  * records, so there can be millions of such rows, which need not be read again. A wrong value costs only time or room.
+ * `producer_bytes` is what these rows count as in a quota.
  */
-const emptied = "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL) STRICT;";
+const emptied =
+  "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL, producer_bytes INTEGER NOT NULL DEFAULT 0) STRICT;";
 
 const schemaVersion = `
   CREATE TABLE schema_version (version INTEGER NOT NULL) STRICT;
@@ -110,6 +112,9 @@ const schemaVersion = `
  * you add one. A new migration rules out a rollback to the last release, and must not read all rows of `entries`.
  */
 const migrations: readonly string[] = [schemaVersion + node + entries + emptied];
+
+/** The value of the column `swept` for a row whose records are gone. */
+export const EMPTIED = 0;
 
 /** A condition for the rows of a log that are not documents. Only in this form does SQLite find them by their `start`. */
 export const isNoDocument = "(key IS NULL) = 1";

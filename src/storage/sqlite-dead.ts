@@ -1,3 +1,4 @@
+import { producerBytes } from "../log/documents.ts";
 import { encodeLogEntry } from "../log/entry-codec.ts";
 import type { LogId } from "../log/types.ts";
 import type { LogView } from "../log/view.ts";
@@ -5,7 +6,7 @@ import { createEntry } from "../raft/messages.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import { column, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
 import { isFreeing, PLAIN, type RowKind, toLogEntry, VOLUME } from "./row.ts";
-import { isNoDocument, lastRowOfDocument } from "./schema.ts";
+import { EMPTIED, isNoDocument, lastRowOfDocument } from "./schema.ts";
 import { readEntries } from "./sqlite-entries.ts";
 import {
   type Header,
@@ -44,9 +45,6 @@ interface Unread {
   readonly producersBefore: number;
 }
 
-/** The value of the column `swept` for a row whose records are gone. */
-const EMPTIED = 0;
-
 /** Batches of the log ?2 that end at ?3 or before, up to the entry ?4. */
 const isUnread = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNoDocument} AND idx <= ?4`;
 
@@ -67,6 +65,8 @@ const dataPerState = 16;
 export class CompactedRows {
   readonly #sql: Sql;
   readonly #upTo: Index;
+  /** How the current `removeBatches` has changed the `producer_bytes` of its log. It is written once, because each write is billed. */
+  #producerGrowth = 0;
 
   constructor(sql: Sql, upTo: Index) {
     this.#sql = sql;
@@ -170,8 +170,12 @@ export class CompactedRows {
 
   /** Removes batches, oldest first. A producer's last batch loses only its records. */
   removeBatches(unread: Unread, rowsMax: number): number {
-    const removed = this.#deleteOld(unread, rowsMax);
-    return removed < rowsMax ? removed + this.#reduceNext(unread, rowsMax - removed) : removed;
+    this.#producerGrowth = 0;
+    let removed = this.#deleteOld(unread, rowsMax);
+    if (removed < rowsMax) removed += this.#reduceNext(unread, rowsMax - removed);
+    const grow = "UPDATE emptied SET producer_bytes = producer_bytes + ? WHERE log = ?";
+    if (this.#producerGrowth !== 0) this.#sql.exec(grow, this.#producerGrowth, unread.log);
+    return removed;
   }
 
   /** The oldest batches come first, because the times of a log never go back. */
@@ -241,6 +245,7 @@ export class CompactedRows {
     const left = encodeLogEntry({ kind: PLAIN, log, start, count, bytes, timestamp, producer, records });
     const { data, checksum } = createEntry(idx, term, "command", left);
     updateRow(this.#sql, header, { checksum, swept: EMPTIED }, data);
+    this.#producerGrowth += producerBytes(id);
   }
 
   removeVolumes({ log, until, stateIndex }: Unread, rowsMax: number): number {
@@ -259,7 +264,10 @@ export class CompactedRows {
   /** Returns how many rows it has removed. If one was damaged, the caller's transaction brings all of them back. */
   #deleteWhere(where: string, ...bindings: readonly SqlValue[]): number {
     const query = `DELETE FROM entries WHERE ${where} RETURNING ${headerColumns}`;
-    return rowsOf(this.#sql, query, ...bindings).map(toHeader).length;
+    const removed = rowsOf(this.#sql, query, ...bindings).map(toHeader);
+    for (const { swept, producer } of removed)
+      if (swept === EMPTIED && producer !== null) this.#producerGrowth -= producerBytes(producer);
+    return removed.length;
   }
 }
 

@@ -50,6 +50,18 @@ export class SqliteReads {
     return readDocuments(this.sql, range);
   }
 
+  keys({ log, prefix, after, limit, upTo }: DocumentRange): readonly string[] {
+    const next = (isAfter: string): string =>
+      firstKey(`${isAfter} AND key < ?1 || CAST(x'FF' AS TEXT)`, "?5");
+    const query = `
+      WITH RECURSIVE keys (found) AS (
+        SELECT ${next("key >= max(?1, ?2) AND key <> ?2")}
+        UNION ALL
+        SELECT ${next("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(3)})
+      SELECT found FROM keys WHERE found IS NOT NULL`;
+    return column<string>(this.sql, query, prefix, after ?? "", limit, upTo, log);
+  }
+
   batchEntries(range: BatchRange): readonly Entry[] {
     const page = takeWithin(this.#sizes(range), range, ([start, count, bytes]) => ({
       records: recordsFrom(range.from, { start, count }),
@@ -140,23 +152,25 @@ export class SqliteReads {
          SELECT count(found) FROM keys) AS documents,
         (SELECT length(data) FROM entries
          WHERE idx = ${lastRowOfDocument("made.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
+        (SELECT producer_bytes FROM emptied WHERE log = made.log) AS producers,
         EXISTS (SELECT 1 FROM entries WHERE source = made.log AND idx <= ?4) AS forks
       FROM entries AS made WHERE ${isInRange} AND ${isNewest("?4")}
       ORDER BY name ${limitTo(3)}`;
     const rows = this.sql
-      .exec<{ name: string; documents: number; snapshot: number | null; forks: number }>(
-        query,
-        prefix,
-        after ?? "",
-        limit,
-        upTo,
-      )
+      .exec<{
+        name: string;
+        documents: number;
+        snapshot: number | null;
+        producers: number | null;
+        forks: number;
+      }>(query, prefix, after ?? "", limit, upTo)
       .toArray();
     const names = rows.map(({ name }) => name);
     return this.heads(names, upTo).map((head, at) => ({
       ...head,
       documents: rows[at]?.documents ?? 0,
       appSnapshotBytes: rows[at]?.snapshot ?? 0,
+      producerBytes: rows[at]?.producers ?? 0,
       hasForks: rows[at]?.forks === 1,
     }));
   }
@@ -191,10 +205,10 @@ export class SqliteReads {
   }
 }
 
-/** An expression for the first key of the log `made.log` up to `?4`. Removed documents count too; null if there is none. */
-function firstKey(isAfter: string): string {
+/** An expression for the first key of a log up to `?4`. Removed documents count too; null if there is none. */
+function firstKey(isAfter: string, log = "made.log"): string {
   // A blob sorts after all texts.
   const first = (isOfSort: string): string =>
-    `coalesce((SELECT min(key) FROM entries WHERE log = made.log AND ${isOfSort} AND ${isAfter} AND idx <= ?4), x'')`;
+    `coalesce((SELECT min(key) FROM entries WHERE log = ${log} AND ${isOfSort} AND ${isAfter} AND idx <= ?4), x'')`;
   return `nullif(min(${first(documentRows.setting)}, ${first(documentRows.removing)}), x'')`;
 }

@@ -6,7 +6,7 @@ import type { Index } from "../raft/types.ts";
 import { type DocumentRange, damagedRow, StorageError } from "./contract.ts";
 import { limitTo, type Sql, type SqlValue } from "./database.ts";
 import { toDocumentValue, toVolumeOf, traitsOf } from "./row.ts";
-import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
+import { documentRows, EMPTIED, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
 import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
 import {
   type Header,
@@ -113,6 +113,12 @@ export class SqliteView implements LogView {
       ORDER BY idx DESC LIMIT 1`;
     const header = readHeader(this.#sql, newest, log, producer, epoch, seq, this.#upTo);
     return header && toProducerBatch(header);
+  }
+
+  oldestTombstone(log: LogId): ProducerBatch | null {
+    const oldest = `WHERE log = ? AND ${isNoDocument} AND start >= 0 AND count > 0 AND idx <= ? ORDER BY start LIMIT 1`;
+    const header = readHeader(this.#sql, oldest, log, this.#upTo);
+    return header?.swept === EMPTIED ? toProducerBatch(header) : null;
   }
 
   document(log: LogId, key: string): Document | null {

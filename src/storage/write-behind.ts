@@ -55,6 +55,7 @@ export class WriteBehind implements Storage {
   readonly holdings: Storage["holdings"] = (...args) => this.#current.holdings(...args);
   readonly heads: Storage["heads"] = (...args) => this.#current.heads(...args);
   readonly documents: Storage["documents"] = (...args) => this.#current.documents(...args);
+  readonly keys: Storage["keys"] = (...args) => this.#current.keys(...args);
   readonly steps: Storage["steps"] = () => this.#current.steps();
   readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);
   readonly freed: Storage["freed"] = (...args) => this.#current.freed(...args);

@@ -56,13 +56,15 @@ test("the limits in a token hold over HTTP, in Durable Streams and in a session"
 });
 
 test("a wake stream does not grow beyond the limit in the token that made its subscription", async () => {
-  const tenant = clientOf(await tokenOf("w/", { bytes: 2_100 }));
+  const tenant = clientOf(await tokenOf("w/", { bytes: 3_124 }));
   const headers = { Authorization: "Bearer admin", "Content-Type": "application/json" };
   await fetch(`${cluster.url}/v1/stream/w/wakes`, { method: "PUT", headers });
   await tenant.subscription("s").create({ logs: ["w/1"], wakeLog: "w/wakes" });
   await tenant.log("w/1").append({ data: "x" });
   await expect.poll(() => admin.cluster().metrics()).toMatch(/failing_since.*subscription="w\/s"/);
   expect((await tenant.log("w/wakes").describe()).tail).toBe(0);
+  const another = tenant.subscription("t").create({ logs: ["w/1"], wakeLog: "w/wakes" });
+  await expect(another).rejects.toMatchObject(problem("quota-exceeded"));
 });
 
 test("a token with a mistyped limit is refused", async () => {
@@ -91,7 +93,7 @@ test("an administrator limits a tenant, sees what it uses, and gets the limits b
     ["w", "x", "y", "z"].map((id) => tenant.subscription(id).create(settings)),
   );
   expect(made.filter(({ status }) => status === "fulfilled")).toHaveLength(2);
-  expect(await tenant.cluster().tenant("c:")).toMatchObject({ logs: 1, bytes: 1_024, activity: null });
+  expect(await tenant.cluster().tenant("c:")).toMatchObject({ logs: 1, bytes: 3_072, activity: null });
   expect(await run("tenants", "ls")).toMatch(/^c: +1 of 1 .* 2 of 2/m);
   await tenant.log("c:1").describe();
   const metrics = await fetch(`${cluster.url}/metrics?tenants=c:`, {
@@ -101,11 +103,24 @@ test("an administrator limits a tenant, sees what it uses, and gets the limits b
   expect(text).toContain('timberline_tenant_usage{cluster="main",tenant="c:",resource="subscriptions"} 2');
   expect(text).toMatch(/tenant_work_seconds_total\{.*tenant="c:"\} 0\.\d/);
   const file = join(cluster.directory, "tenants.backup");
+  await admin.cluster().limit("c:", { logs: 1, subscriptions: 1 });
   await run("backup", file);
   await using again = await startTimberline({ nodes: 1 });
-  await run("restore", file, "--url", again.url);
+  await run("restore", file, "--url", again.url, "--subscriptions");
   const restored = await new Timberline({ url: again.url }).cluster().tenant("c:");
-  expect(restored.limits).toMatchObject({ logs: 1, subscriptions: 2 });
+  expect(restored).toMatchObject({ limits: { logs: 1, subscriptions: 1 }, subscriptions: 2 });
+});
+
+test("only the cluster's admin makes a subscription for a tenant, and only within its prefix", async () => {
+  const settings = { logs: ["n/1"], webhook: "https://hooks.example/", tenant: { prefix: "n/" } };
+  for (const token of [await tokenOf("n/"), await tokenOf("", { subscriptions: 0 })])
+    await expect(clientOf(token).subscription("n/s").create(settings)).rejects.toMatchObject(
+      problem("forbidden"),
+    );
+  await expect(admin.subscription("s").create(settings)).rejects.toThrow("s does not begin with it");
+  await expect(admin.subscription("n/s").create({ ...settings, logs: ["m"] })).rejects.toThrow(
+    "m does not begin",
+  );
 });
 
 test("a tenant can't change its limits, and sees no other tenant", async () => {

@@ -11,6 +11,7 @@ import { matchesGlob } from "../../streams/subscriptions/glob.ts";
 import {
   decodeSubscription,
   type Link,
+  type Subscription as SavedSubscription,
   type SubscriptionConfiguration,
 } from "../../streams/subscriptions/state.ts";
 import { count } from "../../wording/text.ts";
@@ -160,7 +161,7 @@ function subscriptionsText({ subscriptions }: Summary, areRestored: boolean): st
 type LogsByName = ReadonlyMap<string, FoundLog>;
 
 /**
- * Creates the subscriptions of a backup again, each with its saved positions. Their logs must exist. A subscription whose id is
+ * Creates the subscriptions of a backup again, each with its tenant and positions. Their logs must exist. A subscription whose id is
  * taken stays as it is. If the server refuses some subscriptions, this creates the others and then throws `Failure`.
  */
 async function restoreSubscriptions(
@@ -172,9 +173,9 @@ async function restoreSubscriptions(
   const refused: string[] = [];
   for (const [id, document] of subscriptions) {
     if (taken.has(id)) continue;
-    const { configuration, links } = decodeSubscription(document);
+    const saved = decodeSubscription(document);
     try {
-      await make(timberline.subscription(id), configuration, links, byName);
+      await make(timberline.subscription(id), saved, byName);
     } catch (error) {
       const isInvalid = error instanceof TimberlineError && [400, 409].includes(error.problem.status);
       if (!isInvalid && !isProblem(error, "quota-exceeded")) throw error;
@@ -187,8 +188,7 @@ async function restoreSubscriptions(
 
 async function make(
   subscription: Subscription,
-  configuration: SubscriptionConfiguration,
-  links: readonly Link[],
+  { configuration, links, prefix, limits }: SavedSubscription,
   logs: LogsByName,
 ): Promise<void> {
   const { pattern, streams } = configuration;
@@ -198,7 +198,8 @@ async function make(
   // If the pattern matches such a log, it stays linked. It had no cursor, so none of its records is done.
   for (const path of unlinked)
     if (pattern === null || !matchesGlob(pattern, path)) from.set(path, logs.get(path)?.tail ?? 0);
-  await subscription.create({ ...settingsOf(configuration), from: Object.fromEntries(from) });
+  const owner = (prefix !== "" || limits !== undefined) && { tenant: { prefix, limits } };
+  await subscription.create({ ...settingsOf(configuration), ...owner, from: Object.fromEntries(from) });
   for (const path of unlinked) await subscription.unlink(path);
 }
 

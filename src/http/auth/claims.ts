@@ -10,7 +10,7 @@ export const limitsJson = z
     appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),
     bytes: limit(
       0,
-      "Records that can still be read, snapshots, and 1 KiB for each log, consumer and snapshot.",
+      "Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer, snapshot and subscription.",
     ),
     logs: limit(0, "Logs that exist."),
     subscriptions: limit(0, "Subscriptions that the tenant's tokens have made."),

@@ -136,6 +136,7 @@ export class RecentLogs implements LogView {
   readonly batchAt: LogView["batchAt"] = (...args) => this.#rows.batchAt(...args);
   readonly volumes: LogView["volumes"] = (...args) => this.#rows.volumes(...args);
   readonly batch: LogView["batch"] = (...args) => this.#rows.batch(...args);
+  readonly oldestTombstone: LogView["oldestTombstone"] = (...args) => this.#rows.oldestTombstone(...args);
   readonly document: LogView["document"] = (...args) => this.#rows.document(...args);
   readonly documentChangedAt: LogView["documentChangedAt"] = (...args) =>
     this.#rows.documentChangedAt(...args);

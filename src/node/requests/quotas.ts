@@ -1,12 +1,27 @@
-import { documentGrowth, ITEM_BYTES, type Quota, storedQuotas, type Usage } from "../../log/documents.ts";
+import { compareUtf8 } from "../../log/bytes.ts";
+import {
+  documentGrowth,
+  ITEM_BYTES,
+  producerBytes,
+  type Quota,
+  storedQuotas,
+  type Usage,
+} from "../../log/documents.ts";
 import { batchOf } from "../../log/entry-codec.ts";
-import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../log/limits.ts";
+import {
+  ALIASES_LOG,
+  GROUPS_LOG,
+  SUBSCRIPTION_PREFIX,
+  SUBSCRIPTIONS_LOG,
+  systemLogs,
+  TENANTS_LOG,
+} from "../../log/limits.ts";
 import { allSlots, hasSlot, holds, slotOf } from "../../log/slot.ts";
 import { type Command, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
 import { firstNeeded, type LogView } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Index, Term } from "../../raft/types.ts";
-import type { LogHead, Storage } from "../../storage/contract.ts";
+import type { LogHead, NameRange, Storage } from "../../storage/contract.ts";
 import { toStoredBatch } from "../../storage/row.ts";
 import { type Pace, resultCostMs } from "../../transport/pace.ts";
 import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../transport/protocol.ts";
@@ -26,6 +41,12 @@ const rememberedMax = 10_000;
 
 /** The most counts that outlast a sleep. Prefixes with more logs come first. */
 const notedMax = 500;
+
+/** The system logs whose documents count for tenants, each with what stands before the tenant's name in a key. */
+const keyPrefixes = new Map([
+  [ALIASES_LOG, ""],
+  [SUBSCRIPTIONS_LOG, SUBSCRIPTION_PREFIX],
+]);
 
 /**
  * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds the entries that the leader
@@ -115,16 +136,33 @@ export class Quotas {
   proposed(log: string, entry: LogEntry): void {
     if (log === TENANTS_LOG) this.#stored.clear();
     if (log === GROUPS_LOG) this.#counts.clear();
-    const name = log === ALIASES_LOG && entry.kind === "document" ? entry.key : log;
+    const name = countedName(log, entry);
     if (this.#counts.size === 0 || systemLogs.includes(name)) return;
     for (let length = 0; length <= name.length; length += 1) {
       const count = this.#counts.get(name.slice(0, length));
-      if (count === undefined) continue;
-      // A new log can free something too: it ends an expired one.
-      if (entry.kind === "document" ? entry.value === null : entry.kind !== "append")
-        count.freedAt = Math.min(count.freedAt, this.#raft.state.lastIndex);
-      if (count.upTo === null || name <= count.upTo) add(count, growthOf(entry, this.#view));
+      if (count !== undefined) this.#note(count, name, entry);
     }
+  }
+
+  #note(count: Count, name: string, entry: LogEntry): void {
+    // A new log can free something too: it ends an expired one.
+    if (entry.kind === "document" ? entry.value === null : entry.kind !== "append") this.#doubt(count);
+    if (count.upTo !== null && compareUtf8(name, count.upTo) > 0) return;
+    add(count, growthOf(entry, this.#view));
+    if (!("producer" in entry) || entry.producer?.seq !== 0) return;
+    // A producer begins to count in a compaction, without an entry. Adding it now brings the next count on in time.
+    count.bytes += producerBytes(entry.producer.id);
+    this.#doubt(count);
+  }
+
+  /** Called when a compaction is done. It may have removed the rows of forgotten producers. */
+  collected(): void {
+    for (const count of this.#counts.values()) this.#doubt(count);
+  }
+
+  /** Notes that the true usage may be lower than a count. */
+  #doubt(count: Count): void {
+    count.freedAt = Math.min(count.freedAt, this.#raft.state.lastIndex);
   }
 
   /** Counts one more part of a quota's logs, if that is needed. Returns whether all are counted. */
@@ -160,6 +198,12 @@ export class Quotas {
   }
 }
 
+/** The name by whose prefixes an entry of this log counts. */
+function countedName(log: string, entry: LogEntry): string {
+  const keyPrefix = keyPrefixes.get(log);
+  return keyPrefix !== undefined && entry.kind === "document" ? entry.key.slice(keyPrefix.length) : log;
+}
+
 function add(count: Count, { logs, bytes }: Usage): void {
   count.logs += logs;
   count.bytes += bytes;
@@ -172,7 +216,7 @@ function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): Failur
 }
 
 const mayGrow = ({ kind, name }: Command): boolean =>
-  ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || name === ALIASES_LOG;
+  ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || keyPrefixes.has(name);
 
 /** The most that commands can add. */
 function growthMax(commands: readonly Command[]): Usage {
@@ -196,31 +240,42 @@ export function usageOf(
   slots = allSlots,
 ): UsagePart {
   const range = { prefix, after, limit: namesMax, upTo };
-  const aliasLog = storage.view(upTo).life(ALIASES_LOG)?.id;
-  const aliases =
-    aliasLog === undefined ? [] : storage.documents({ ...range, log: aliasLog }).map(({ key }) => key);
+  const aliases = namesInKeys(ALIASES_LOG, range, storage);
+  // The subscriptions are in the first group.
+  const subscriptions = hasSlot(slots, 0) ? namesInKeys(SUBSCRIPTIONS_LOG, range, storage) : [];
   const found = storage.holdings(range);
-  // The part ends where the first of the two lists is cut off.
-  const [next = null] = [found[namesMax - 1]?.life.name, aliases[namesMax - 1]].sort();
-  const isInPart = (name: string): boolean => next === null || name <= next;
+  // The part ends where the first of the lists is cut off.
+  const lists = [found.map(({ life }) => life.name), aliases, subscriptions];
+  const [next = null] = lists.flatMap((names) => names[namesMax - 1] ?? []).sort(compareUtf8);
+  const isInPart = (name: string): boolean => next === null || compareUtf8(name, next) <= 0;
   const holdings = found.filter(({ life }) => isInPart(life.name) && holds(slots, life));
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
-  let [logs, bytes] = [0, ownAliases.length * ITEM_BYTES];
+  let [logs, bytes] = [0, (ownAliases.length + subscriptions.filter(isInPart).length) * ITEM_BYTES];
   for (const { documents, appSnapshotBytes, hasForks, ...head } of holdings) {
     if (systemLogs.includes(head.life.name)) continue;
     const { id, deleted } = head.life;
     const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;
     bytes += ITEM_BYTES + heldBytes(head, first, storage, upTo);
     if (!deleted) logs += 1;
-    // The rows of a log's documents are removed only with its last record.
-    if (!deleted || Number.isFinite(first)) bytes += documents * ITEM_BYTES + appSnapshotBytes;
+    // The rows of a log's documents and producers are removed only with its last record.
+    if (!deleted || Number.isFinite(first))
+      bytes += documents * ITEM_BYTES + appSnapshotBytes + head.producerBytes;
   }
   const rows = found.reduce(
     (sum, { documents }) => sum + 1 + documents,
-    aliases.length + needed.size * forkRows,
+    aliases.length + subscriptions.length + needed.size * forkRows,
   );
   return { kind: "usage", logs, bytes, rows, next };
+}
+
+/** The names in a range that have or had a document in one of the logs of `keyPrefixes`. */
+function namesInKeys(systemLog: string, range: NameRange, storage: Storage): readonly string[] {
+  const log = storage.view(range.upTo).life(systemLog)?.id;
+  if (log === undefined) return [];
+  const keyPrefix = keyPrefixes.get(systemLog) ?? "";
+  const keys = { ...range, log, prefix: keyPrefix + range.prefix, after: keyPrefix + (range.after ?? "") };
+  return storage.keys(keys).map((key) => key.slice(keyPrefix.length));
 }
 
 const ownBytes = ({ life, tail }: LogHead): number =>

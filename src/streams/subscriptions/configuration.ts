@@ -1,4 +1,5 @@
 import { encodeBase64Url } from "hono/utils/encode";
+import { claims } from "../../http/auth/claims.ts";
 import { logName } from "../../http/parameters.ts";
 import { formatOffset } from "../../http/stream-offset.ts";
 import * as z from "../../http/zod.ts";
@@ -51,8 +52,8 @@ const ack = z.object({
 });
 
 /**
- * The body that creates a subscription (Durable Streams §6.2). Fields that its type does not use are dropped. `acks` is an
- * extension.
+ * The body that creates a subscription (Durable Streams §6.2). Fields that its type does not use are dropped. `acks`, `api_url` and
+ * `tenant` are extensions.
  */
 export const subscriptionInput = z
   .object({
@@ -93,6 +94,12 @@ export const subscriptionInput = z
       .describe(
         "How far the listed streams are processed already; all other streams start at their beginning. Listed streams that neither `pattern` nor `streams` names are linked too. Without this field, all streams start at their end. It counts only when the subscription is created.",
       ),
+    tenant: claims
+      .pick({ prefix: true, limits: true })
+      .nullish()
+      .describe(
+        "Makes the subscription for a tenant, as if with a token that has this `prefix` and these `limits`. The id and the streams must begin with the prefix. Only a token without a prefix and without limits may give this field.",
+      ),
   })
   .refine(({ pattern, streams }) => pattern || streams?.length, "needs pattern or streams")
   .refine(({ type, webhook }) => type !== "webhook" || webhook, "needs webhook.url")
@@ -107,7 +114,12 @@ export const subscriptionInput = z
       leaseTtlMs: input.lease_ttl_ms ?? leaseTtlMs.default,
       description: input.description ?? null,
     };
-    return { configuration, acks: input.acks ?? null, apiUrl: input.api_url ?? null };
+    return {
+      configuration,
+      acks: input.acks ?? null,
+      apiUrl: input.api_url ?? null,
+      ...(input.tenant && { tenant: input.tenant }),
+    };
   })
   .refine(
     ({ configuration: { streams, wakeStream }, acks }) =>

@@ -22,7 +22,7 @@ import { TransportError } from "../../transport/transport-error.ts";
 import { targetsOf } from "./configuration.ts";
 import { subscriptionId } from "./input.ts";
 import type { CallerKeys } from "./keyring.ts";
-import { isChange, type Operation, type PaidOperation } from "./operation.ts";
+import { type Creation, isChange, type Operation, type PaidOperation } from "./operation.ts";
 import { Refusal } from "./refusal.ts";
 import type { Subscription } from "./state.ts";
 import { backingOf, Store } from "./store.ts";
@@ -106,6 +106,25 @@ export async function authorizeTargets(
   const grant = await authenticate(c, credentialInHeader(c));
   assertAllAllowed(grant, action, targets);
   return grant;
+}
+
+type Owner = Pick<Creation, "prefix" | "limits" | "isOnBehalf">;
+
+/**
+ * The tenant of a new subscription: that of the token, or the `named` one. `names` are the subscription's id and targets. Throws the
+ * problem `forbidden`, and `INVALID_REQUEST`.
+ */
+export function ownerOf(
+  { prefix, limits }: Grant,
+  named: Owner | undefined,
+  names: readonly string[],
+): Owner {
+  if (named === undefined) return { prefix, limits };
+  if (prefix !== "" || limits !== undefined)
+    throw new Problem("forbidden", "Only a token without a prefix and without limits may name a tenant.");
+  const foreign = names.find((name) => !name.startsWith(named.prefix));
+  if (foreign === undefined) return { ...named, isOnBehalf: true };
+  throw new Refusal("INVALID_REQUEST", `body.tenant.prefix: ${foreign} does not begin with it`);
 }
 
 /**

@@ -42,6 +42,8 @@ export interface Creation extends Pick<Subscription, "id" | "prefix" | "configur
   readonly kind: "put";
   /** The limits in the token of its creator. */
   readonly limits?: Limits | undefined;
+  /** The cluster's admin makes it for the tenant. Like all writes of the admin, it counts for the tenant, and no limit refuses it. */
+  readonly isOnBehalf?: true;
   /**
    * What is processed already; all other records are pending. Null or absent: the subscription begins at the ends of its streams.
    */

@@ -1,5 +1,6 @@
 import { Problem } from "../../http/problem.ts";
 import type { Pace } from "../../transport/pace.ts";
+import type { Carried } from "../../transport/protocol.ts";
 import type { SubscriptionDelays } from "../../transport/status.ts";
 import { LINK_CHARACTERS, LINKS_MAX, PREFIX_LINKS_MAX } from "./configuration.ts";
 import { type Checked, KnownSubscription } from "./known.ts";
@@ -147,9 +148,9 @@ export class Registry {
     return after === before || (await this.#write(known, after, version)) ? after : "conflict";
   }
 
-  /** Creates a subscription. False if there is one with this id already. */
-  async add(subscription: Subscription): Promise<boolean> {
-    const version = await this.#put(subscription, 0);
+  /** Creates a subscription. False if there is one with this id already. `carried` names the tenant whose limits apply. */
+  async add(subscription: Subscription, carried?: Carried): Promise<boolean> {
+    const version = await this.#put(subscription, 0, carried);
     if (version === null) {
       await this.#reload(subscription.id);
       return false;
@@ -207,9 +208,9 @@ export class Registry {
     return written !== null;
   }
 
-  #put(subscription: Subscription, version: number): Promise<number | null> {
+  #put(subscription: Subscription, version: number, carried?: Carried): Promise<number | null> {
     this.#unwritten.add(subscription);
-    const written = this.#guarded(() => this.#store.put(subscription.id, subscription, version));
+    const written = this.#guarded(() => this.#store.put(subscription.id, subscription, version, carried));
     return written.finally(() => this.#unwritten.delete(subscription));
   }
 

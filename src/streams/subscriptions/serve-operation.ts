@@ -100,7 +100,8 @@ export class Operations {
       ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#parts.around.now() },
       ...{ lacksRoom, generation: 0, wake: null, retry: null },
     };
-    if (!(await this.#registry.add(subscription))) return null;
+    const carried = quotas.length === 0 ? undefined : { tenant: prefix, ...(limits && { limits }) };
+    if (!(await this.#registry.add(subscription, carried))) return null;
     this.#lookSoon(id);
     return subscription;
   }
@@ -113,7 +114,8 @@ export class Operations {
     return this.#store.markGroups();
   }
 
-  async #quotasOf({ prefix, limits }: Creation): Promise<readonly Quota[]> {
+  async #quotasOf({ prefix, limits, isOnBehalf }: Creation): Promise<readonly Quota[]> {
+    if (isOnBehalf) return [];
     const stored =
       prefix === "" ? [] : (await this.#parts.backing.query({ kind: "quotas", tenant: prefix })).quotas;
     return limits === undefined ? stored : [...stored, { prefix, ...limits }];

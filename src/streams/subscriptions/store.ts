@@ -68,26 +68,31 @@ export class Store {
   /**
    * Stores a subscription, or removes it with null, if its version is the expected one (0: there is none). Returns its new
    * version, 0 if it is removed; null if another writer was faster. If the answer is lost, the stored value shows whether the
-   * write happened. Throws the problem `outcome-unknown` if it can't tell.
+   * write happened. Throws the problem `outcome-unknown` if it can't tell. `carried` is as for `Backing.command`.
    */
-  async put(id: string, subscription: Subscription | null, expectedVersion: number): Promise<number | null> {
+  async put(
+    id: string,
+    subscription: Subscription | null,
+    expectedVersion: number,
+    carried?: Carried,
+  ): Promise<number | null> {
     const value = subscription && encodeSubscription(subscription);
     const key = keyOf(id);
     const command = { kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
-    const outcome = await this.#write(command);
-    return outcome === "unknown" ? this.#putAgain(command) : versionIn(outcome);
+    const outcome = await this.#write(command, carried);
+    return outcome === "unknown" ? this.#putAgain(command, carried) : versionIn(outcome);
   }
 
   /**
    * A write whose answer was lost may still succeed later. So the same value is written again, and it does not matter
    * which of the two writes succeeds.
    */
-  async #putAgain(command: DocumentCommand): Promise<number | null> {
+  async #putAgain(command: DocumentCommand, carried?: Carried): Promise<number | null> {
     try {
       for (let attempt = 0; attempt < againMax; attempt += 1) {
         const there = await this.#found(command);
         if (there !== null) return there;
-        const outcome = await this.#write(command);
+        const outcome = await this.#write(command, carried);
         if (outcome !== "unknown") return versionIn(outcome) ?? (await this.#found(command));
       }
     } catch (error) {
@@ -98,15 +103,15 @@ export class Store {
   }
 
   /** Sends a write. The log is created if it is missing. */
-  async #write(command: DocumentCommand): Promise<OutcomeOf<DocumentCommand> | "unknown"> {
-    const send = <C extends Command>(sent: C) => this.#backing.command(sent);
+  async #write(command: DocumentCommand, carried?: Carried): Promise<OutcomeOf<DocumentCommand> | "unknown"> {
+    const send = () => this.#backing.command(command, carried);
     try {
-      const outcome = await send(command);
+      const outcome = await send();
       const reason = outcome.kind === "refused" ? outcome.refusal.reason : null;
-      if (reason === "log-not-found") await send(createCommand(SUBSCRIPTIONS_LOG));
+      if (reason === "log-not-found") await this.#backing.command(createCommand(SUBSCRIPTIONS_LOG));
       // `overtaken`: the log is new, or the document has just changed. The expected version decides.
       else if (reason !== "overtaken") return outcome;
-      return await send(command);
+      return await send();
     } catch (error) {
       if (error instanceof Problem && error.kind === "outcome-unknown") return "unknown";
       throw error;

@@ -13,6 +13,7 @@ import {
   jsonBody,
   KnownKeys,
   operate,
+  ownerOf,
   parsed,
   storeOf,
   targetsIn,
@@ -103,7 +104,7 @@ export const putSubscription = control({
     // The body of an unauthorized request is not read.
     const grant = await authorizeTargets(c, "admin", []);
     const id = idOf(c, grant);
-    const { apiUrl, ...wanted } = await jsonBody(c, subscriptionInput);
+    const { apiUrl, tenant, ...wanted } = await jsonBody(c, subscriptionInput);
     const { configuration, acks } = wanted;
     const listed = (acks ?? []).map(({ stream }) => stream);
     await authorizeTargets(c, "admin", [...targetsOf(configuration), ...listed]);
@@ -117,9 +118,9 @@ export const putSubscription = control({
         "INVALID_REQUEST",
         "A Worker does not know its own address. Give `api_url` (`apiUrl` in the client): where the webhook reaches this API, such as https://my-site.example/log.",
       );
-    const { prefix, limits } = grant;
+    const owner = ownerOf(grant, tenant, [id, ...targetsOf(configuration)]);
     const streamRoot = streamRootOf(c, apiUrl);
-    const response = await operate(c, api, { kind: "put", id, prefix, limits, streamRoot, ...wanted });
+    const response = await operate(c, api, { kind: "put", id, ...owner, streamRoot, ...wanted });
     // The first subscription makes the first keys.
     known.forget(c);
     if (!response.ok) return response;

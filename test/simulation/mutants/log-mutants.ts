@@ -23,8 +23,8 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a trim goes back",
     file: "src/log/decide-append.ts",
-    original: "if (before <= subject.life.state.earliest) return unchanged(subject);",
-    fault: "if (before < 0) return unchanged(subject);",
+    original: "if (before > earliest) return change(",
+    fault: "if (before >= 0) return change(",
   },
   {
     name: "a segment says that the snapshot is whole at its own end",

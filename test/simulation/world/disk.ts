@@ -294,6 +294,10 @@ export class Disk implements Storage {
     return this.#inner.placeOf(index);
   }
 
+  keys(range: DocumentRange): readonly string[] {
+    return this.#inner.keys(range);
+  }
+
   lastFreeing(after: Index, upTo: Index): Index | null {
     return this.#inner.lastFreeing(after, upTo);
   }

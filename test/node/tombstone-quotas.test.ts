@@ -1,0 +1,118 @@
+import { describe, expect, it } from "vitest";
+import { ITEM_BYTES, noLimits } from "../../src/log/documents.ts";
+import { PRODUCER_MEMORY_MS, SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
+import type { Command } from "../../src/log/types.ts";
+import { Node } from "../../src/node/node.ts";
+import { usageOf } from "../../src/node/requests/quotas.ts";
+import { appendTo, everything } from "../storage/fixture.ts";
+import { Leader, options } from "./leader.ts";
+
+const quotaBytes = 20 * ITEM_BYTES;
+
+/** A node whose tenant "a" has a quota, and the log "a". */
+class Limited extends Leader {
+  tail = 0;
+
+  constructor() {
+    super([1]);
+    for (const name of ["a", SUBSCRIPTIONS_LOG]) this.send(createCommand(name));
+  }
+
+  /** Returns the reason of a failure, or "done". */
+  send(command: Command): string {
+    this.host.pass(100);
+    const answer = this.run({
+      kind: "command",
+      command,
+      tenant: "a",
+      limits: { ...noLimits, bytes: quotaBytes },
+    });
+    if (answer?.kind === "failure") return answer.reason;
+    expect(answer).toMatchObject({ outcome: { kind: expect.not.stringMatching("refused") } });
+    return "done";
+  }
+
+  collect(): void {
+    for (let alarms = 0; alarms < 3; alarms += 1) {
+      this.ring(10_000);
+      this.host.flush();
+    }
+  }
+
+  /** Appends a record as a producer, and trims it. */
+  produce(id = `${this.tail}`.padStart(255, "0"), seq = 0): string {
+    const verdict = this.send(appendTo("a", { producer: { id, epoch: 0, seq } }));
+    if (verdict !== "done") return verdict;
+    this.tail += 1;
+    this.send({ kind: "trim", name: "a", before: this.tail });
+    this.collect();
+    return verdict;
+  }
+
+  get usedBytes(): number {
+    return usageOf({ prefix: "a", after: null }, this.host.storage, everything).bytes;
+  }
+}
+
+describe("producers whose records are trimmed", () => {
+  function filled(): Limited {
+    const node = new Limited();
+    const empty = node.host.storage.size();
+    for (let round = 0; round < 100; round += 1) node.produce();
+    node.node = new Node(node.host, options);
+    node.collect();
+    expect(node.produce()).toBe("bytes-limit");
+    expect(node.host.storage.size() - empty).toBeLessThan(2 * quotaBytes);
+    return node;
+  }
+
+  const settings = { ...plainSettings, retention: { ...keepAll, records: 1_000 } };
+
+  it.each(["a trim that drops no record", "retention"])(
+    "count until they are forgotten, and %s collects them",
+    (way) => {
+      const node = filled();
+      if (way === "retention") node.send(createCommand("a", { existing: "set", settings }));
+      const usedAfter = (ms: number): number => {
+        node.host.pass(ms);
+        if (way !== "retention") node.send({ kind: "trim", name: "a", before: 0 });
+        expect(node.produce()).toBe("bytes-limit");
+        node.collect();
+        return node.usedBytes;
+      };
+      expect(usedAfter(PRODUCER_MEMORY_MS / 2)).toBeGreaterThan(quotaBytes - ITEM_BYTES);
+      expect(usedAfter(PRODUCER_MEMORY_MS / 2)).toBe(ITEM_BYTES);
+      expect(node.produce()).toBe("done");
+    },
+  );
+
+  it("count no more once their log is deleted", () => {
+    const node = filled();
+    node.send({ kind: "delete", name: "a" });
+    expect(node.usedBytes).toBe(ITEM_BYTES);
+  });
+
+  it("count once each, however much they append", () => {
+    const node = new Limited();
+    node.produce("p");
+    const { usedBytes } = node;
+    for (const seq of [1, 2, 3]) node.produce("p", seq);
+    expect([usedBytes > ITEM_BYTES, node.usedBytes]).toEqual([true, usedBytes]);
+  });
+});
+
+it("the id of a subscription counts, also after its deletion, and can be used again at the limit", () => {
+  const node = new Limited();
+  const put = (id: string, value: Uint8Array | null = new Uint8Array(9)) =>
+    node.send({
+      kind: "document",
+      name: SUBSCRIPTIONS_LOG,
+      key: SUBSCRIPTION_PREFIX + id,
+      value,
+      expectedVersion: null,
+    });
+  put("of another tenant");
+  for (let at = 1; at < 20; at += 1) expect([put(`a${at}`), put(`a${at}`, null)]).toEqual(["done", "done"]);
+  expect([put("a20"), put("a1"), node.usedBytes]).toEqual(["bytes-limit", "done", quotaBytes]);
+});
