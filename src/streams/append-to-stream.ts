@@ -77,7 +77,8 @@ export const appendToStream = route({
     const outcome = await api.groups.command(call, cluster, command);
     const result = outcome.kind === "refused" ? outcome.refusal : outcome;
     // A retry succeeds even if retention has removed the batch's records.
-    if ("reason" in result && result.reason !== "batch-trimmed") throw writeRefusal(result, name);
+    if ("reason" in result && result.reason !== "batch-trimmed")
+      throw writeRefusal(result, name, producer?.seq);
     const { tail, closed, producerSeq } = result;
     // The status tells a producer whether its batch was new.
     const status = producer !== null && outcome.kind === "appended" && !outcome.duplicate ? 200 : 204;

@@ -8,7 +8,10 @@ export const headerDocs = {
   ETag: header("string", "The tag of exactly these bytes, for `If-None-Match`."),
   Location: header("string", "The URL of the new stream."),
   "Producer-Epoch": header("integer", "The producer's current epoch."),
-  "Producer-Expected-Seq": header("integer", "The sequence number of the batch that is missing."),
+  "Producer-Expected-Seq": header(
+    "integer",
+    "The sequence number of the batch that is missing. With `overtaken`: of the batch to wait for before this one is sent again.",
+  ),
   "Producer-Received-Seq": header("integer", "The sequence number that was sent instead."),
   "Producer-Seq": header("integer", "The highest sequence number of the producer in this epoch."),
   "Retry-After": header("integer", "When it makes sense to try again, s."),

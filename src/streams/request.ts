@@ -62,7 +62,7 @@ export function creationRefusal(refusal: Refusal, name: string): Problem {
 }
 
 /** Why an append or a close is refused, with the protocol's status and headers (§5.2). */
-export function writeRefusal(refusal: Refusal, name: string): Problem {
+export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): Problem {
   switch (refusal.reason) {
     case "log-closed":
       return withHeaders(refusalProblem(refusal, name), endHeaders(refusal.tail, true));
@@ -75,6 +75,11 @@ export function writeRefusal(refusal: Refusal, name: string): Problem {
         "Producer-Expected-Seq": String(refusal.expectedSeq),
         "Producer-Received-Seq": String(refusal.receivedSeq),
       });
+    case "overtaken":
+      // The protocol's client sends a batch again once those from the expected one on are answered. Without the header it waits for
+      // batch 0, and for good if it no longer remembers that answer.
+      if (producerSeq === 0) return refusalProblem(refusal, name);
+      return withHeaders(refusalProblem(refusal, name), { "Producer-Expected-Seq": String(producerSeq - 1) });
     default:
       return refusalProblem(refusal, name);
   }
