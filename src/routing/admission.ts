@@ -43,8 +43,10 @@ export class Admission {
     const address = tenant === STRANGERS ? addressOf(raw) : undefined;
     if (address !== undefined) {
       await this.#enter(c, limiters.addresses, address);
-      // The answers to its earlier requests were charged meanwhile.
-      if (limiters.addresses.waitMs(address) > waitMsMax) await this.#refuse();
+      // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one request beyond
+      // `waitMsMax`. That must refuse nobody who has waited, or a crowd at one address would get nothing.
+      const requestMs = Math.ceil(costMs.request / (tenantShareOf(c.env) * addressShare));
+      if (limiters.addresses.waitMs(address) > waitMsMax + requestMs) await this.#refuse();
     }
     await this.#enter(c, limiters.tenants, tenant);
     if (tenant === "") return;

@@ -1,5 +1,11 @@
+import { Context } from "hono";
 import { SignJWT } from "jose";
 import { describe, expect, test, vi } from "vitest";
+import { STRANGERS } from "../../src/http/auth/strangers.ts";
+import type { AppEnv, Env } from "../../src/http/env.ts";
+import { Admission } from "../../src/routing/admission.ts";
+import { createApi } from "../../src/routing/visit.ts";
+import type { World } from "../../src/routing/world.ts";
 import { Harness, problem, withLog } from "../api/harness.ts";
 
 const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "secret" };
@@ -96,6 +102,20 @@ describe("an anonymous reader", () => {
     return async (headers: Record<string, string>) =>
       (await api.send("GET", "/v1/logs/a/records", { headers })).status;
   }
+
+  test("is served after its wait, although others at its address have filled the queue behind it", async () => {
+    const waits = Promise.withResolvers<void>();
+    const api = createApi({ now: () => 0, sleep: () => waits.promise } as unknown as World);
+    const { admit } = new Admission(api);
+    const crowd = Array.from({ length: 1_000 }, () => {
+      const request = new Request("http://log.test", { headers: from("192.0.2.1") });
+      return admit(new Context<AppEnv>(request, { env: {} as Env }), STRANGERS);
+    });
+    waits.resolve();
+    const served = (await Promise.allSettled(crowd)).filter(({ status }) => status === "fulfilled");
+    // The burst and the longest wait are 5.5 s, and a request takes 16 ms of its address's share.
+    expect(served.length).toBe(Math.ceil(5_500 / 16));
+  });
 
   test("is not charged for a body that it only declares", async () => {
     const read = await publicPage();
