@@ -53,6 +53,10 @@ function withOutput(part: ToolPart, { state, output, errorText, preliminary }: T
   return state === "output-error" ? { ...granted, state, errorText: String(errorText) } : part;
 }
 
+/** Whether the SDK would run this call at the start of the next answer. */
+export const isApprovedCall = (part: Fields): boolean =>
+  isTool(part) && part.state === "approval-responded" && part.approval?.approved === true;
+
 /** Leaves out the tool calls that will never get a result, for example after a stop. A model refuses a prompt with such a call. */
 export function withoutOpenCalls(messages: readonly ChatMessage[]): ChatMessage[] {
   return messages.map((message) => {

@@ -1,5 +1,5 @@
 /** What a page posts, and how much of it gets into the history. */
-import { type ChatMessage, withToolResults } from "./messages.ts";
+import { type ChatMessage, isApprovedCall, withToolResults } from "./messages.ts";
 import { Refusal } from "./responses.ts";
 
 /** The body that the AI SDK's transport posts. */
@@ -69,5 +69,8 @@ export function merged(
   }
   // Each tab that shows a tool's call posts a result. Only the first one goes on.
   if (later.length > 0 || known.parts.length < own.parts.length) throw stale();
+  // An approval is stored when the turn that runs its call begins. A stop or a crash may have lost only the output.
+  if (all[index]?.parts.some((part, i) => part === own.parts[i] && isApprovedCall(part)))
+    throw new Refusal(409, "The approved tool may have run already. Send a new message to go on.");
   return all;
 }

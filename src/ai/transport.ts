@@ -12,6 +12,7 @@ import {
 import type { ChatMessage } from "./messages.ts";
 
 type HeaderValues = Record<string, string> | Headers;
+type Credentials = "omit" | "same-origin" | "include";
 type MaybeLater<T> = T | PromiseLike<T>;
 
 /** What `resumableTransport` takes in addition to the options of the transport's class. */
@@ -26,6 +27,8 @@ export interface ResumableOptions {
   readonly messages?: readonly ChatMessage[];
   /** As for the transport's class. A function is also called for each stop and each new connection. @default none */
   readonly headers?: MaybeLater<HeaderValues> | (() => MaybeLater<HeaderValues>);
+  /** As for the transport's class: whether requests carry cookies. @default "same-origin" */
+  readonly credentials?: MaybeLater<Credentials> | (() => MaybeLater<Credentials>);
   /** Sends the requests. @default the global fetch */
   readonly fetch?: typeof fetch;
 }
@@ -164,12 +167,13 @@ class Viewer {
 
   /** Sends a request about a shown answer, with the login of the first request, if there was one. A token in it may need to be renewed. */
   async #sendAgain(shown: Shown | null, init: RequestInit, query = placeQuery(shown)): Promise<Response> {
-    const { headers: given } = this.#options;
+    const { headers: given, credentials: mode } = this.#options;
+    const credentials = await (typeof mode === "function" ? mode() : mode);
     const headers = new Headers(shown?.request.headers);
     const fresh = typeof given === "function" ? given() : shown === null ? given : undefined;
     for (const [name, value] of new Headers(await fresh)) headers.set(name, value);
     const url = withQuery(this.#options.api, query);
-    return this.#send(url, { ...shown?.request, headers, ...init });
+    return this.#send(url, { ...(credentials && { credentials }), ...shown?.request, headers, ...init });
   }
 
   /** The caller's signal ends a request only after the headers have come, because a stop needs the answer's id from them. */

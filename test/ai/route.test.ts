@@ -1,11 +1,12 @@
 import {
+  DefaultChatTransport,
   lastAssistantMessageIsCompleteWithToolCalls,
   readUIMessageStream,
   type UIMessage,
   type UIMessageChunk,
 } from "ai";
 import { expect, test } from "vitest";
-import { type ChatRouteOptions, chatRoute } from "../../src/ai/index.ts";
+import { type ChatRouteOptions, chatRoute, resumableTransport } from "../../src/ai/index.ts";
 import { Timberline } from "../../src/client/index.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { FakeModel } from "./fakes.ts";
@@ -153,6 +154,32 @@ test("a page can approve a call only once, and can forge neither its input nor o
   ]);
   await second.sendMessage();
   expect(second.error?.message).toContain("has changed in another tab");
+});
+
+test("an approved call does not run again if its answer has ended before its output", async () => {
+  const { open, answer, send, ask, saved } = serve();
+  const tab = await open();
+  const request = { type: "tool-approval-request", toolCallId: "c", approvalId: "p" } as const;
+  await answer(tab.sendMessage({ text: "a" }), call, request);
+  await tab.addToolApprovalResponse({ id: "p", approved: true });
+  const approval = JSON.stringify({ messages: tab.messages });
+  await answer(tab.sendMessage(), { type: "abort" });
+  for (const body of [approval.replace('"approved":true', '"approved":false'), approval])
+    expect((await send("POST", "id=1", JSON.parse(body))).status).toBe(409);
+  await ask(tab, "b");
+  expect(await saved()).toEqual(["a", "", "b", "B"]);
+});
+
+test("a page that has shown no answer stops and clears with its cookies", async () => {
+  const sent: unknown[] = [];
+  const transport = resumableTransport(DefaultChatTransport, {
+    api: "http://other.test/chat?id=1",
+    credentials: "include",
+    fetch: async (_: unknown, init?: RequestInit) => Response.json(sent.push(init?.credentials)),
+  });
+  await transport.stop();
+  await transport.clear();
+  expect(sent).toEqual(["include", "include"]);
 });
 
 test("a page that sends tool results by itself does not go on after a stop", async () => {
