@@ -7,7 +7,8 @@ import { buildPage } from "./build-page.ts";
 
 /**
  * Makes `dist/`, what the package contains: the page, a module and its types for each other file of `src/`, and the whole
- * Worker, the Worker of a rehearsal and the strict runtime in one module each, so that they run without a bundler.
+ * Worker, the Worker of a rehearsal, the strict runtime and the simulated distance in one module each,
+ * so that they run without a bundler.
  */
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
@@ -35,7 +36,7 @@ buildPage();
 for (const project of projects) compile(project);
 // `npx timberline` runs it in this folder.
 await chmod("dist/cli/cli.js", 0o755);
-for (const name of ["strict/strict", "rehearsal/worker", "worker"])
+for (const name of ["strict/strict", "distance/distance", "rehearsal/worker", "worker"])
   await writeFile(`dist/${name}.bundle.js`, await bundleWorker(`src/${name}.ts`));
 
 function compile(project: string): void {

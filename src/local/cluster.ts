@@ -16,8 +16,7 @@ const READY_POLL_MS = 50;
 const LATE_MS = 10_000;
 
 /** The timeouts are shorter than in production, because on one machine only a busy processor delays a message. */
-const ELECTION_TIMEOUT_MS = 1_000;
-const HEARTBEAT_MS = 100;
+const nearTiming = { ELECTION_TIMEOUT_MS: "1000", HEARTBEAT_MS: "100" };
 
 export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog" | "strict"> {
   /** The directory of its state, which survives restarts. */
@@ -103,8 +102,7 @@ function variables(options: LockedOptions, { path, groups }: DataDirectory) {
   const vars = {
     REGIONS: REGIONS.slice(0, options.nodes).join(","),
     GROUPS: String(groups),
-    ELECTION_TIMEOUT_MS: String(ELECTION_TIMEOUT_MS),
-    HEARTBEAT_MS: String(HEARTBEAT_MS),
+    ...(options.vars?.DISTANT !== "on" && nearTiming),
     // The nodes, the Worker and the deliverer share one thread here.
     TENANT_SHARE: String(optionsFrom({}).tenantShare / (options.nodes + 2)),
     LOCAL: "on",

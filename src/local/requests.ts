@@ -1,4 +1,5 @@
 import { setTimeout } from "node:timers/promises";
+import { distancePath, type RegionFault } from "../distance/protocol.ts";
 import { type Conditions, controlPath, type Usage } from "../strict/rules.ts";
 
 /** How long one attempt may take, ms: longer than the server tries to find a leader. */
@@ -135,5 +136,45 @@ export class Platform {
 
   #ask(method: string, path: string, body: string | null): Promise<Usage> {
     return askOnce(new URL(controlPath + path, this.#url), this.#token, { method, body });
+  }
+}
+
+/** Controls the simulated distance of a local cluster whose variable `DISTANT` is "on". A restart of the process forgets it all. */
+export class Distance {
+  readonly #url: string;
+  readonly #token: string | undefined;
+
+  /** `token`: the admin token, if the cluster has one. */
+  constructor(url: string, token?: string) {
+    this.#url = url;
+    this.#token = token;
+  }
+
+  async fault(region: string, fault: RegionFault): Promise<void> {
+    await this.#ask("PUT", `faults/${region}`, fault);
+  }
+
+  /** Ends a fault. What still hangs arrives now. */
+  async heal(region: string): Promise<void> {
+    await this.#ask("DELETE", `faults/${region}`, null);
+  }
+
+  /** Restarts all objects of a region at once. */
+  async restart(region: string): Promise<void> {
+    await this.#ask("POST", `restart/${region}`, null);
+  }
+
+  /** `scale` multiplies all delays. `jitter` multiplies each by a random factor from 1 up to `factor`. At most 3. */
+  async set(name: "scale" | "jitter", factor: number): Promise<void> {
+    await this.#ask("PUT", name, String(factor));
+  }
+
+  /** The calls to objects so far. */
+  async calls(): Promise<number> {
+    return (await this.#ask("GET", "", null)).calls;
+  }
+
+  #ask(method: string, path: string, body: string | null): Promise<{ readonly calls: number }> {
+    return askOnce(new URL(distancePath + path, this.#url), this.#token, { method, body });
   }
 }

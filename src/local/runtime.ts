@@ -117,7 +117,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
           name,
           compatibilityDate: options.compatibilityDate,
           compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
-          manifest: await modulesOf(options.script, classes, options.strict),
+          manifest: await modulesOf(options.script, classes, options.vars.DISTANT === "on", options.strict),
           env: {
             ...textBindings(options.vars),
             ...objectBindings(name, objects),

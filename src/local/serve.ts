@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import getPort from "get-port";
+import { distancePath } from "../distance/protocol.ts";
 import { asksForToken } from "../http/auth/asks-for-token.ts";
 import { count } from "../wording/text.ts";
 import { groupsAsked, startLocked } from "./cluster.ts";
@@ -47,6 +48,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     console.log(modeOf(vars));
     const cluster = await startLocked({ nodes: data.nodes, vars, port, signal, onLate }, data);
     try {
+      if (vars.DISTANT === "on") console.log(distanceAdvice(cluster.url));
       console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, options));
       if (!signal.aborted) await once(signal, "abort");
     } finally {
@@ -58,6 +60,12 @@ export async function serve(options: ServeOptions): Promise<void> {
     data.unlock();
   }
 }
+
+const distanceAdvice = (url: string): string => `The regions are far apart. Let one hang, and heal it:
+
+  curl -X PUT -d hang ${url}${distancePath}faults/wnam
+  curl -X DELETE ${url}${distancePath}faults/wnam
+`;
 
 function onLate(url: string): void {
   console.log(`There is no leader yet. \`npx timberline status --url ${url}\` says why.`);

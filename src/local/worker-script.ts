@@ -15,27 +15,64 @@ export function trialScript(): Promise<string> {
   return ownScript("rehearsal/worker");
 }
 
-/** A Worker's modules for Miniflare. Unless `conditions` is false, they wrap it and its `classes` in the strict runtime. */
+/**
+ * A Worker's modules for Miniflare. Unless `conditions` is false, they wrap it and its `classes` in the strict runtime. If it
+ * `isDistant`, the simulated distance lies around both.
+ */
 export async function modulesOf(
   script: string,
   classes: readonly string[],
+  isDistant: boolean,
   conditions: Conditions | false = {},
 ) {
   const esm = (contents: string) => ({ type: "esm" as const, contents });
-  const own = { "worker.js": esm(script) };
-  if (conditions === false) return { mainModule: "worker.js", modules: own };
-  const main = [
-    'import { strictCache, strictObject, strictWorker } from "./strict.js";',
-    'import * as program from "./worker.js";',
-    'export * from "./worker.js";',
-    ...classes.map((name) => `export const ${name} = strictObject(program.${name});`),
-    ...(/^export \{[^}]*\bTimberlineCache\b/m.test(script)
-      ? ["export const TimberlineCache = strictCache(program.TimberlineCache);"]
-      : []),
-    `export default strictWorker(program.default, ${JSON.stringify(conditions)});`,
-  ];
-  const around = { "main.js": esm(main.join("\n")), "strict.js": esm(await ownScript("strict/strict")) };
-  return { mainModule: "main.js", modules: { ...around, ...own } };
+  const modules: Record<string, ReturnType<typeof esm>> = {
+    "worker.js": esm(isDistant ? withIsolates(script) : script),
+  };
+  const hasCache = /^export \{[^}]*\bTimberlineCache\b/m.test(script);
+  let mainModule = "worker.js";
+  const wrap = async (layer: string, source: string, options = ""): Promise<void> => {
+    const lines = [
+      `import * as layer from "./${layer}.js";`,
+      `import * as program from "./${mainModule}";`,
+      `export * from "./${mainModule}";`,
+      ...classes.map((name) => `export const ${name} = layer.${layer}Object(program.${name});`),
+      hasCache ? `export const TimberlineCache = layer.${layer}Cache(program.TimberlineCache);` : "",
+      `export default layer.${layer}Worker(program.default, ${options});`,
+    ];
+    mainModule = `${layer}-main.js`;
+    modules[mainModule] = esm(lines.join("\n"));
+    modules[`${layer}.js`] = esm(await ownScript(source));
+  };
+  if (conditions !== false) await wrap("strict", "strict/strict", JSON.stringify(conditions));
+  if (isDistant) await wrap("distant", "distance/distance");
+  return { mainModule, modules };
+}
+
+/**
+ * Moves the body of a bundle into a function, each call of which has the memory of a new isolate. workerd itself evaluates a
+ * module only once. This relies on the form of esbuild's output, because an installed package has no bundler.
+ */
+function withIsolates(script: string): string {
+  const imports = /^import [^;]* from "cloudflare:\w+";$/gm;
+  const exportsAt = script.lastIndexOf("\nexport {");
+  const list = script.slice(script.indexOf("{", exportsAt), script.indexOf("}", exportsAt));
+  const exported = Array.from(list.matchAll(/(\w+)(?: as (\w+))?/g), ([, local, name = local]) => ({
+    local,
+    name,
+  }));
+  return [
+    `function evaluate() {${script.slice(0, exportsAt).replaceAll(imports, "")}`,
+    `return { ${exported.map(({ local, name }) => `${name}: ${local}`).join()} }; }`,
+    ...(script.match(imports) ?? []),
+    'import { inIsolates } from "./distant.js";',
+    "const first = evaluate();",
+    ...exported.map(({ name }) =>
+      name === "default"
+        ? "export default inIsolates(first.default, () => evaluate().default);"
+        : `export const ${name} = first.${name};`,
+    ),
+  ].join("\n");
 }
 
 /** A module of `src/` with all that it imports. The build of the installed package has bundled it already. */

@@ -118,3 +118,11 @@ export const refusalNotice = "Cloudflare would refuse this:";
 
 /** The routes that control the runtime are below this path. */
 export const controlPath = "/__strict/";
+
+/** No web page may control the runtime. If the cluster has an admin token, a request needs that token. */
+export function mayControl(
+  { headers }: Request,
+  { ADMIN_TOKEN }: { readonly ADMIN_TOKEN?: string },
+): boolean {
+  return !headers.has("Origin") && (!ADMIN_TOKEN || headers.get("Authorization") === `Bearer ${ADMIN_TOKEN}`);
+}

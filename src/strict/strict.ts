@@ -6,7 +6,7 @@ import { WorkerEntrypoint } from "cloudflare:workers";
 import { account, overlay } from "./account.ts";
 import { StandInCache } from "./cache.ts";
 import { Caller, watchGlobals } from "./caller.ts";
-import { type Conditions, controlPath, limits, type Rule } from "./rules.ts";
+import { type Conditions, controlPath, limits, mayControl, type Rule } from "./rules.ts";
 
 export { strictObject } from "./object.ts";
 
@@ -121,9 +121,4 @@ async function control(request: Request, env: object): Promise<Response> {
       return new Response(null, { status: 404 });
   }
   return Response.json(account.usage());
-}
-
-/** No web page may control the runtime. If the cluster has an admin token, a request needs that token. */
-function mayControl({ headers }: Request, { ADMIN_TOKEN }: { readonly ADMIN_TOKEN?: string }): boolean {
-  return !headers.has("Origin") && (!ADMIN_TOKEN || headers.get("Authorization") === `Bearer ${ADMIN_TOKEN}`);
 }

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
 import { type ClusterOptions, startCluster } from "../../src/local/cluster.ts";
-import { Platform } from "../../src/local/requests.ts";
+import { Distance, Platform } from "../../src/local/requests.ts";
 import type { Runtime } from "../../src/local/runtime.ts";
 
 type Options = Pick<ClusterOptions, "vars" | "entryPoint" | "onLog" | "strict"> & {
@@ -33,6 +33,11 @@ export class LocalCluster {
   /** The strict runtime under it. A restart forgets its usage, and the conditions that were set. */
   get platform(): Platform {
     return new Platform(this.url, this.#options.vars?.ADMIN_TOKEN);
+  }
+
+  /** Only with the variable `DISTANT`. */
+  get distance(): Distance {
+    return new Distance(this.url, this.#options.vars?.ADMIN_TOKEN);
   }
 
   get isRunning(): boolean {

@@ -25,6 +25,10 @@ export const dev = command({
       "how many Raft groups share the logs, at the first start: 1, 2, 4, 8 or 16 (default: 1)",
       groupCount,
     ),
+    distant: option(
+      "--distant",
+      "put the nodes as far apart as their regions, with the timing of production; a region can then hang",
+    ),
     auth: option(
       "--auth",
       "ask for a token, as in production; the first start makes one that may do everything",
@@ -35,13 +39,17 @@ export const dev = command({
       variable,
     ),
   },
-  async run({ port = null, data, nodes, groups, auth = false, vars: given = {} }) {
+  async run({ port = null, data, nodes, groups, distant, auth = false, vars: given = {} }) {
     const own = data === localData ? ownDevCommand(projectFolder()) : null;
     if (own !== null)
       throw new Failure(
         `This project's Worker contains its cluster: start it with \`${own}\`. For a second cluster, with other logs and without your routes, add --data with a new directory.`,
       );
-    const vars: Vars = { ...given, ...(groups && { GROUPS: String(groups) }) };
+    const vars: Vars = {
+      ...given,
+      ...(groups && { GROUPS: String(groups) }),
+      ...(distant && { DISTANT: "on" }),
+    };
     if (auth && vars.ADMIN_TOKEN !== undefined)
       throw misuse("--auth creates an ADMIN_TOKEN: use only one of the two.");
     if (!auth && asksForToken(vars) && !vars.ADMIN_TOKEN)

@@ -14,10 +14,8 @@ const roundTripsMs: Readonly<Record<string, Readonly<Record<string, number>>>> =
   afr: { me: 284 },
 };
 
-/** The regions whose round trips are known. */
-export const measuredRegions = [...Object.keys(roundTripsMs), "me"];
-
-/** Nothing within a region. */
+/** Nothing within a region. `apac-ne` and `apac-se` count as `apac`. */
 export function roundTripMs(from: string, to: string): number {
-  return roundTripsMs[from]?.[to] ?? roundTripsMs[to]?.[from] ?? 0;
+  const [one = "", other = ""] = [from, to].map((region) => region.split("-")[0]);
+  return roundTripsMs[one]?.[other] ?? roundTripsMs[other]?.[one] ?? 0;
 }

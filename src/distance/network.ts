@@ -1,0 +1,155 @@
+import type { RegionFault } from "./protocol.ts";
+import { roundTripMs } from "./round-trips.ts";
+
+/** One end of a call. */
+export interface End {
+  /** Empty for an object that no call has given a location hint yet. It is near everything, and no fault hits it. */
+  region: string;
+  /** Faults hit only objects. */
+  readonly isObject: boolean;
+}
+
+/** The Worker and all objects of a local process share this state. */
+export const network = {
+  faults: new Map<string, RegionFault>(),
+  /** The factor for all delays. */
+  scale: 1,
+  /** Each delay is multiplied by a random factor from 1 up to this one. */
+  jitter: 1,
+  /** The calls to objects so far. */
+  calls: 0,
+};
+
+/** How often a waiting message looks at the faults, ms. It must poll: workerd ends a request that waits only for another one. */
+const pollMs = 50;
+
+/** One direction between two ends. It waits with `scheduler`, because the strict runtime bills `setTimeout`. */
+export class Path {
+  readonly #from: End;
+  readonly #to: End;
+  #lastArrival = 0;
+
+  constructor(from: End, to: End) {
+    this.#from = from;
+    this.#to = to;
+  }
+
+  /** The delay of a message that leaves now, ms. Jitter does not let it overtake an earlier one. */
+  nextDelayMs(): number {
+    const factor = network.scale * (1 + Math.random() * (network.jitter - 1));
+    const delayMs = (factor * roundTripMs(this.#from.region, this.#to.region)) / 2;
+    if (delayMs === 0) return 0;
+    const now = performance.now();
+    this.#lastArrival = Math.max(this.#lastArrival, now + delayMs);
+    return this.#lastArrival - now;
+  }
+
+  get isOpen(): boolean {
+    if (this.#isWithinRegion) return true;
+    return (
+      (faultAt(this.#from) ?? "hang-in") === "hang-in" && (faultAt(this.#to) ?? "hang-out") === "hang-out"
+    );
+  }
+
+  /** Waits for `delayMs`, and then while the path hangs. Throws if it fails, or if `signal` aborts. */
+  async travel(delayMs: number, signal: AbortSignal): Promise<void> {
+    if (delayMs > 0) await scheduler.wait(delayMs, { signal });
+    while (!this.isOpen) {
+      this.#throwIfFailed();
+      await scheduler.wait(pollMs, { signal });
+    }
+  }
+
+  /** Waits until `work` has ended in any way. Throws if the path fails before that. */
+  async watch(work: Promise<unknown>): Promise<void> {
+    const ended = new AbortController();
+    const { signal } = ended;
+    const poll = async (): Promise<void> => {
+      for (;;) {
+        await scheduler.wait(pollMs, { signal });
+        this.#throwIfFailed();
+      }
+    };
+    await Promise.race([Promise.allSettled([work]), poll()]);
+    ended.abort();
+  }
+
+  get #isWithinRegion(): boolean {
+    return this.#from.isObject && this.#to.isObject && this.#from.region === this.#to.region;
+  }
+
+  #throwIfFailed(): void {
+    if (!this.#isWithinRegion && [this.#from, this.#to].some((end) => faultAt(end) === "fail"))
+      throw Object.assign(new Error("Network connection lost."), { retryable: true });
+  }
+}
+
+const faultAt = ({ region, isObject }: End) => (isObject ? network.faults.get(region) : undefined);
+
+/** Tells an object how long a call still travels, ms. */
+export const delayHeader = "Local-Delay";
+
+/**
+ * Carries a call and its answer. The receiver waits for the way there, and the sender for the way back. So the call is sent in the
+ * caller's turn, and each output gate holds exactly what it would hold between real regions.
+ */
+export async function carry(
+  stub: DurableObjectStub,
+  request: Request,
+  there: Path,
+  back: Path,
+): Promise<Response> {
+  network.calls += 1;
+  if (!there.isOpen) await there.travel(0, request.signal);
+  request.headers.set(delayHeader, String(there.nextDelayMs()));
+  const answer = stub.fetch(request);
+  await back.watch(answer);
+  // An error travels like an answer.
+  await back.travel(back.nextDelayMs(), request.signal);
+  const response = await answer;
+  const { webSocket: far, status, headers } = response;
+  if (far === null) return response;
+  const { 0: webSocket, 1: near } = new WebSocketPair();
+  void relay(near, far, there, back);
+  return new Response(null, { status, headers, webSocket });
+}
+
+type Closing = Pick<CloseEvent, "code" | "reason">;
+
+const broken: Closing = { code: 1011, reason: "Network connection lost." };
+
+/** Joins two sockets until one of them closes, or their path fails. */
+async function relay(near: WebSocket, far: WebSocket, there: Path, back: Path): Promise<void> {
+  const ended = new AbortController();
+  const closed = Promise.race([
+    forward(near, far, there, ended.signal),
+    forward(far, near, back, ended.signal),
+  ]);
+  const { code, reason } = await back
+    .watch(closed)
+    .then(() => closed)
+    .catch(() => broken);
+  ended.abort();
+  // No frame may carry 1005 or 1006 (RFC 6455 §7.4.1).
+  const sent = { 1005: 1000, 1006: broken.code }[code] ?? code;
+  for (const socket of [near, far]) if (socket.readyState === WebSocket.OPEN) socket.close(sent, reason);
+}
+
+/** Forwards messages in their order. Resolves when the news of the end of `from` has arrived. */
+function forward(from: WebSocket, to: WebSocket, path: Path, signal: AbortSignal): Promise<Closing> {
+  const { promise, resolve, reject } = Promise.withResolvers<Closing>();
+  let queue = Promise.resolve();
+  const send = (arrive: () => void): void => {
+    const arrival = performance.now() + path.nextDelayMs();
+    queue = queue.then(() => path.travel(arrival - performance.now(), signal)).then(arrive);
+    queue.catch(reject);
+  };
+  from.binaryType = "arraybuffer";
+  from.addEventListener("message", ({ data }) =>
+    send(() => to.readyState === WebSocket.OPEN && to.send(data)),
+  );
+  from.addEventListener("close", ({ code, reason }) => send(() => resolve({ code, reason })));
+  from.addEventListener("error", () => send(() => resolve(broken)));
+  from.accept();
+  return promise;
+}
