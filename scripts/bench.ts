@@ -4,7 +4,7 @@ import { printComparison } from "./bench/commands/compare.ts";
 import { printGroups } from "./bench/commands/groups.ts";
 import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
-import { printTrips } from "./bench/commands/regions.ts";
+import { kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
@@ -22,14 +22,25 @@ changes each of the two, but hardly their ratio.
   --json FILE         Also writes the results into a file, in place of earlier ones of the same workloads
   --keep              The same, into the file of the repository that --check compares with, and into the charts of README.md
   --check             Compares only the processor times with those that the repository keeps; exits with 1 if one is higher
-  --regions HINTS     Measures the way of requests between regions instead: --regions wnam,enam,weur
+  --regions           Measures latencies and pauses between distant regions instead: see below
   --groups COUNTS     Measures instead how groups divide the work of appends to 1,000 logs: --groups 1,4,16
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of it instead, in ${PROFILE_FILE}; 64 means append-64
   --help              Show this
 
 Contenders: ${contenderNames.join(", ")}
-Workloads: ${workloadNames.join(", ")}`;
+Workloads: ${workloadNames.join(", ")}
+
+With --regions:
+  --only NAMES        Clusters and rows. A named row shows each kind of request, by default with three nodes
+  --kinds NAMES       Only these kinds of requests during a fault
+  --from REGION       Where all kinds come from: wnam, enam or weur (default: the region of the fault)
+  --seconds N         How long a fault lasts (default: up to 5), or the jitter of the row calm (default 600)
+  --trace             Prints the Worker's log, with each vote and change of role
+
+Clusters: ${setupNames.join(", ")}
+Rows: ${rowNames.join(", ")}
+Kinds: ${kindNames.join(", ")}`;
 
 // An interrupted run stops its servers, and removes their storage.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
@@ -39,23 +50,27 @@ await runProgram(USAGE, async () => {
     options: {
       only: { type: "string", default: "" },
       rounds: { type: "string", default: "5" },
-      seconds: { type: "string", default: "2" },
+      seconds: { type: "string" },
       quick: { type: "boolean", default: false },
       disk: { type: "boolean", default: false },
       json: { type: "string" },
       keep: { type: "boolean", default: false },
       check: { type: "boolean", default: false },
-      regions: { type: "string" },
+      regions: { type: "boolean", default: false },
+      kinds: { type: "string", default: "" },
+      from: { type: "string" },
+      trace: { type: "boolean", default: false },
       groups: { type: "string" },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
   });
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
-  const seconds = values.quick ? 1 : integerOption("seconds", values.seconds, 1, 600);
+  const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);
+  if (values.regions) return printRegions({ ...values, seconds: asked });
+  const seconds = values.quick ? 1 : (asked ?? 2);
   if (values.memory) return printMemory();
   if (values.groups !== undefined) return printGroups(values.groups.split(","), seconds);
-  if (values.regions !== undefined) return printTrips(values.regions.split(","));
   if (values.profile !== undefined) return printProfile(values.profile, seconds);
   const choice = choiceOf(values.only);
   warnIfBusy();

@@ -62,16 +62,8 @@ export class Path {
 
   /** Waits until `work` has ended in any way. Throws if the path fails before that. */
   async watch(work: Promise<unknown>): Promise<void> {
-    const ended = new AbortController();
-    const { signal } = ended;
-    const poll = async (): Promise<void> => {
-      for (;;) {
-        await scheduler.wait(pollMs, { signal });
-        this.#throwIfFailed();
-      }
-    };
-    await Promise.race([Promise.allSettled([work]), poll()]);
-    ended.abort();
+    const ended = Promise.allSettled([work]);
+    while (!(await Promise.race([ended, scheduler.wait(pollMs)]))) this.#throwIfFailed();
   }
 
   get #isWithinRegion(): boolean {

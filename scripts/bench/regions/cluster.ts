@@ -1,70 +1,71 @@
-import { fileURLToPath } from "node:url";
-import { startCluster } from "../../../src/local/cluster.ts";
-import { crashLeader, untilServed } from "../../../src/local/requests.ts";
-import { ELECTION_TIMEOUT_MS } from "../../../src/transport/time.ts";
-import { LOG, recordsPath, untilAsleep } from "../cluster.ts";
+import type { GroupSummary } from "../../../src/client/cluster-status.ts";
+import { Timberline } from "../../../src/client/timberline.ts";
+import { roundTripMs } from "../../../src/distance/round-trips.ts";
+import { withCluster } from "../../../src/local/cluster.ts";
+import { Distance } from "../../../src/local/requests.ts";
+import { groupsIn } from "../../../src/wording/health.ts";
 import { withDirectory } from "../directory.ts";
-import { RECORD } from "../works.ts";
+import { storageDirectory } from "../machine.ts";
 
-const WORKER = fileURLToPath(new URL("../worker/regions.ts", import.meta.url));
+/** The region of node 1, which leads each shard when a measurement begins. */
+export const LEADER = "wnam";
 
-/** A cluster whose nodes are as far apart as their regions. Times are in ms. */
-export interface DistantCluster {
-  /** Appends a record from a region. */
-  append(from: string): Promise<number>;
-  /** Reads a record from a region, at the nearest member. */
-  read(from: string, consistency: "linearizable" | "local"): Promise<number>;
-  lead(region: string): Promise<void>;
-  crashLeader(): Promise<void>;
-  untilAsleep(): Promise<void>;
+export const clientRegions = [LEADER, "enam", "weur"];
+
+export const setups = {
+  three: { title: "Three nodes", regions: clientRegions, shards: 1 },
+  five: { title: "Five nodes", regions: [...clientRegions, "eeur", "apac"], shards: 1 },
+  sixteen: { title: "Sixteen shards of three nodes", regions: clientRegions, shards: 16 },
+};
+
+export type Setup = typeof setups.three;
+
+/** A cluster whose nodes are as far apart as their regions. */
+export interface DistantCluster extends Setup {
+  readonly url: string;
+  readonly distance: Distance;
+  status(): Promise<readonly GroupSummary[]>;
+  /** Lets node 1 lead all shards. */
+  resetLeaders(): Promise<void>;
+  split(): Promise<unknown>;
 }
 
-/** The nodes have the timing of production, but leadership moves only when it is told to. */
-export async function withDistantCluster(
-  directory: string,
-  regions: readonly string[],
+/** Leadership moves only at a fault, or when it is told to. The Worker's log is printed only if it `logs`. */
+export function withDistantCluster(
+  setup: Setup,
+  logs: boolean,
   use: (cluster: DistantCluster) => Promise<void>,
 ): Promise<void> {
-  await withDirectory(directory, async (data) => {
-    const vars = {
-      REGIONS: regions.join(","),
-      ELECTION_TIMEOUT_MS,
-      HEARTBEAT_MS: "500",
-      FOLLOW_WRITERS: "off",
-    };
-    const { url, stop } = await startCluster({
-      data,
-      nodes: regions.length,
-      port: 0,
-      strict: false,
-      vars,
-      entryPoint: WORKER,
-    });
-    try {
-      await untilServed(new URL(`/v1/logs/${LOG}`, url), { method: "PUT" });
-      await use(distantCluster(url, regions));
-    } finally {
-      await stop();
-    }
-  });
+  const { regions, shards } = setup;
+  const vars = { DISTANT: "on", REGIONS: regions.join(), GROUPS: String(shards), FOLLOW_WRITERS: "off" };
+  const output = logs ? { vars: { ...vars, TRACE: "on" } } : { vars, onLog: () => undefined };
+  return withDirectory(storageDirectory(false), (data) =>
+    withCluster({ data, nodes: regions.length, port: 0, strict: false, ...output }, ({ url }) => {
+      const admin = new Timberline({ url }).cluster();
+      const status = async () => groupsIn(await admin.status());
+      const resetLeaders = async (): Promise<void> => {
+        const others = (await status()).filter(({ leader }) => leader !== 1);
+        await Promise.all(others.map(({ id }) => admin.transfer(1, { group: id })));
+      };
+      return use({
+        ...setup,
+        url,
+        distance: new Distance(url),
+        status,
+        resetLeaders,
+        split: () => admin.split(),
+      });
+    }),
+  );
 }
 
-function distantCluster(url: string, regions: readonly string[]): DistantCluster {
-  const records = new URL(recordsPath(LOG), url);
-  const timed = async (address: URL, from: string, init: RequestInit): Promise<number> => {
-    const startedAt = performance.now();
-    await untilServed(address, { ...init, headers: { "content-type": "text/plain", "bench-client": from } });
-    return performance.now() - startedAt;
-  };
-  return {
-    append: (from) => timed(records, from, { method: "POST", body: RECORD }),
-    read: (from, consistency) => timed(new URL(`?from=-1&consistency=${consistency}`, records), from, {}),
-    async lead(region) {
-      const body = JSON.stringify({ node: regions.indexOf(region) + 1 });
-      const headers = { "content-type": "application/json" };
-      await untilServed(new URL("/v1/cluster/leader", url), { method: "POST", headers, body });
-    },
-    crashLeader: async () => void (await crashLeader(url)),
-    untilAsleep: () => untilAsleep(url),
-  };
+/**
+ * The shortest path of an append or a linearizable read while the region `lost` is gone, ms: to the leader, to its nearest
+ * majority, and back. Of three nodes, the leader and the follower beside the client are a majority already.
+ */
+export function shortestMs({ regions }: Setup, client: string, lost?: string): number {
+  const leaderMs = roundTripMs(client, LEADER);
+  if (regions.length === 3 && client !== LEADER && client !== lost) return leaderMs;
+  const answersMs = regions.filter((one) => one !== lost).map((one) => roundTripMs(LEADER, one));
+  return leaderMs + (answersMs.sort((a, b) => a - b)[Math.floor(regions.length / 2)] ?? 0);
 }
