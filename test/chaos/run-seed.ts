@@ -7,7 +7,7 @@ import { judgeReplicas } from "./oracle/judge-replicas.ts";
 import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
-import { drawPlan, withArchive, withGroups } from "./world/draw-plan.ts";
+import { drawPlan, withArchive, withGroups, withHangs } from "./world/draw-plan.ts";
 import { withSplits } from "./world/draw-splits.ts";
 import { groupQuery, groupsNow } from "./world/groups.ts";
 import { flawsLeft } from "./world/healing.ts";
@@ -46,7 +46,8 @@ const seedMsMax = WORK_PATIENCE_MS + 2 * PATIENCE_MS;
 
 /** Runs a seed on a cluster, and judges it. It is a finding too if the seed does not come to its end. */
 export async function runSeed(seed: number, batches: number, cluster: ChaosCluster): Promise<Run> {
-  const plan = drawPlan(seed, batches);
+  const drawn = drawPlan(seed, batches);
+  const plan = cluster.isDistant ? withHangs(drawn, batches) : drawn;
   const whole = cluster.archives ? withArchive(plan, batches) : plan;
   const spread = cluster.groups > 1 ? withGroups(whole, cluster.groups) : whole;
   const scene = new Scene(cluster.splits ? withSplits(spread, batches, cluster) : spread, cluster);

@@ -13,6 +13,9 @@ export async function* runSeeds(
   else yield* runOnCluster(seeds, batches, options);
 }
 
+/** Half of the seeds have distant regions: four in a row, because each change restarts the cluster. */
+const isDistant = (seed: number): boolean => seed % 8 >= 4;
+
 async function* runOnCluster(
   seeds: Iterable<number>,
   batches: number,
@@ -20,8 +23,10 @@ async function* runOnCluster(
 ): AsyncGenerator<Run> {
   const cluster = new ChaosCluster(options);
   try {
-    await cluster.start();
-    for (const seed of seeds) yield await runSeed(seed, batches, cluster);
+    for (const seed of seeds) {
+      await cluster.runAs(isDistant(seed));
+      yield await runSeed(seed, batches, cluster);
+    }
   } finally {
     await cluster.stop();
     cluster.remove();

@@ -1,6 +1,8 @@
 import type { Env } from "../../../src/http/env.ts";
 import { firstSlotOf, groupNameAt } from "../../../src/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
+import { ownRegions } from "../../../src/routing/cluster.ts";
+import { places, type Region } from "../../../src/routing/regions.ts";
 import { paths } from "../../../src/transport/calls.ts";
 import worker, { TimberlineDeliverer as Deliverer, TimberlineNode as Node } from "../../../src/worker.ts";
 import { ringByThisClock, setClock } from "./clock.ts";
@@ -45,6 +47,15 @@ function objectAt(query: URLSearchParams, { NODES, DELIVERERS }: Env): DurableOb
   return place === WORKER ? DELIVERERS.getByName("main") : NODES.getByName(`${group}/${place}`);
 }
 
+/** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */
+function placed(request: Request, env: Env & { readonly DISTANT?: string }): Request {
+  if (env.DISTANT !== "on") return request;
+  const regions = ownRegions(env);
+  const { latitude, longitude } = places[regions[Math.floor(Math.random() * regions.length)] as Region];
+  const cf = { latitude: String(latitude), longitude: String(longitude) };
+  return new Request(request, { cf, signal: request.signal });
+}
+
 /**
  * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. The other routes take
  * `place=N` for node N, and `group`. They also reach a node that is not born yet, or is cut off.
@@ -72,7 +83,7 @@ export default {
           .fetch(request.url, { method: request.method, body: (await request.text()) || null })
           .catch((error: unknown) => Response.json(String(error), { status: 503 }));
       default:
-        return worker.fetch(request, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
+        return worker.fetch(placed(request, env), { ...env, NODES: reachedFrom(WORKER, env.NODES) });
     }
   },
 };

@@ -34,6 +34,7 @@ export class ChaosCluster extends LocalCluster {
   readonly groups: number;
   /** Whether its groups split. Then it serves only one seed. */
   readonly splits: boolean;
+  readonly #vars: Record<string, string>;
   #onLog: (message: string) => void = () => undefined;
 
   /** `entryPoint`: another Worker than the production one, with the same interface. `ownVars` win over all others. */
@@ -52,13 +53,35 @@ export class ChaosCluster extends LocalCluster {
       ...(splits && splitVars),
       ...closedVars,
       GROUPS: String(groups),
+      ...ownVars,
     };
     if (isClosed) useTokens();
-    super({ entryPoint, vars: { ...all, ...ownVars }, onLog: ({ message }) => this.#onLog(message) });
+    super({ entryPoint, vars: all, onLog: ({ message }) => this.#onLog(message) });
+    this.#vars = all;
     this.archives = archives;
     this.isClosed = isClosed;
     this.groups = groups;
     this.splits = splits;
+  }
+
+  /** Whether it behaves as between distant regions, which can hang. */
+  get isDistant(): boolean {
+    return this.#vars.DISTANT === "on";
+  }
+
+  /** Starts it, or starts it again with the same data, unless it runs in this way already. */
+  async runAs(isDistant: boolean): Promise<void> {
+    if (this.isRunning && isDistant === this.isDistant) return;
+    await this.stop();
+    if (isDistant) this.#vars.DISTANT = "on";
+    else delete this.#vars.DISTANT;
+    await this.start();
+  }
+
+  override async start(): Promise<void> {
+    await super.start();
+    // With real delays a seed would take minutes.
+    if (this.isDistant) await this.distance.set("scale", 0);
   }
 
   set onLog(hear: (message: string) => void) {

@@ -87,6 +87,14 @@ export function withArchive(plan: Plan, batches: number): Plan {
   };
 }
 
+/** The plan for a cluster with distant regions, one of which hangs once or twice. */
+export function withHangs(plan: Plan, batches: number): Plan {
+  const random = new Random(plan.seed ^ 0x4a_96);
+  const hangs: readonly FaultKind[] = ["hang", "hang-in", "hang-out"];
+  const added = draws(random.between(1, 2), () => drawFault(random, random.pick(hangs), batches));
+  return { ...plan, faults: inOrder([...plan.faults, ...added]) };
+}
+
 /** The plan for a cluster with several groups. Each fault strikes one of them, most often a group with a log of the writers. */
 export function withGroups(plan: Plan, count: number): Plan {
   const random = new Random(plan.seed + count);

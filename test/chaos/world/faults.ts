@@ -1,4 +1,5 @@
 import { setTimeout } from "node:timers/promises";
+import type { RegionFault } from "../../../src/distance/protocol.ts";
 import { currentLeader } from "../../../src/local/requests.ts";
 import type { Conditions } from "../../../src/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
@@ -102,6 +103,10 @@ async function cause(
       return cut(others.flatMap((other) => bothWays(node, other)));
     case "cut one way":
       return cut([{ from: node, to: others[0] ?? WORKER }]);
+    case "hang":
+    case "hang-in":
+    case "hang-out":
+      return hang(scene, members.find(({ id }) => id === node)?.region ?? "", kind);
     case "rough network":
       return disturb(scene, { cuts: [], trouble: 0.1 });
     case "late alarms":
@@ -160,6 +165,12 @@ async function replace(scene: Scene, group: string, node: number): Promise<void>
   await ask(scene, "POST", `/v1/cluster/members${groupQuery(group)}`, change);
   const isComplete = async () => (await statusIn(scene, group)).configuration.state === "stable";
   if (!(await until(isComplete, PATIENCE_MS))) throw new Error("a change of the members never ended");
+}
+
+async function hang({ cluster }: Scene, region: string, fault: RegionFault): Promise<void> {
+  await cluster.distance.fault(region, fault);
+  await setTimeout(disturbedMs);
+  await cluster.distance.heal(region);
 }
 
 async function impose({ cluster }: Scene, conditions: Conditions): Promise<void> {

@@ -105,6 +105,10 @@ export type FaultKind =
   | "cut off from peers"
   /** For a while, nothing arrives on one way between two nodes. */
   | "cut one way"
+  /** For a while, the calls and sockets of all objects in a region hang: in both directions, or in one. */
+  | "hang"
+  | "hang-in"
+  | "hang-out"
   /** For a while, calls are late, lost, or arrive twice. */
   | "rough network"
   /** For a while, alarms come late. */
