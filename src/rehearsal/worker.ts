@@ -1,6 +1,6 @@
 /**
- * The Worker of `timberline rehearse`: Timberline with probes in the regions, and nodes that can be reset. No other Worker
- * imports this file, so no variable can turn these on in a normal deployment.
+ * The Worker of `timberline rehearse`: Timberline with probes in the regions, and nodes that can be reset or cut off. No other
+ * Worker imports this file, so no variable can turn these on in a normal deployment.
  */
 
 import { DurableObject } from "cloudflare:workers";
@@ -8,12 +8,14 @@ import { timingSafeEqual } from "hono/utils/buffer";
 import { Timberline } from "../client/timberline.ts";
 import type { Env } from "../http/env.ts";
 import { clusterNameFrom } from "../http/scope.ts";
+import type { NodeEnv } from "../node/object/durable-object.ts";
 import { serveOwn } from "../own-client.ts";
 import type { NodeId } from "../raft/types.ts";
 import { places, type Region } from "../routing/regions.ts";
 import { abortNode, linkTo, pathOf, paths } from "../transport/calls.ts";
 import usual, { TimberlineNode as UsualNode } from "../worker.ts";
-import { type ProbeOrder, perform, probedLog, trialPaths } from "./protocol.ts";
+import { slowestOfBurst } from "./burst.ts";
+import { type Outage, type ProbeOrder, perform, probedLog, timed, trialPaths } from "./protocol.ts";
 
 export { TimberlineCache, TimberlineDeliverer } from "../worker.ts";
 
@@ -22,6 +24,7 @@ interface TrialEnv extends Env {
 }
 
 const echoPath = "/echo";
+const outagePath = "/outage";
 
 /** The bootstrap has placed the nodes, so they need no region here. */
 const addressOf = (env: Pick<Env, "CLUSTER">, id: number) => ({
@@ -48,32 +51,92 @@ export default {
   },
 } satisfies ExportedHandler<TrialEnv>;
 
+/** The connection of a node to all others. */
+class Uplink {
+  #fault: Outage["fault"] = "hang";
+  #downUntil = 0;
+
+  cut({ fault, forMs }: Outage): void {
+    this.#fault = fault;
+    this.#downUntil = Date.now() + forMs;
+  }
+
+  /** Without an outage the call is made in the same turn, because the output gate needs that. */
+  async pass(call: () => Promise<Response>, signal?: AbortSignal | null): Promise<Response> {
+    const leftMs = this.#downUntil - Date.now();
+    if (leftMs > 0 && this.#fault === "fail") throw new Error("an outage was asked for");
+    if (leftMs > 0) await scheduler.wait(leftMs, signal ? { signal } : {});
+    return call();
+  }
+
+  /** The nodes, as they are reached through this connection. */
+  to(nodes: DurableObjectNamespace): DurableObjectNamespace {
+    const get: DurableObjectNamespace["get"] = (id, options) => {
+      const stub = nodes.get(id, options);
+      const fetch = (url: string, init?: RequestInit) => this.pass(() => stub.fetch(url, init), init?.signal);
+      return { fetch } as unknown as DurableObjectStub;
+    };
+    return { get, idFromName: (name: string) => nodes.idFromName(name) } as DurableObjectNamespace;
+  }
+}
+
 export class TimberlineNode extends UsualNode {
+  readonly #uplink: Uplink;
+
+  constructor(ctx: DurableObjectState, env: NodeEnv) {
+    const uplink = new Uplink();
+    super(ctx, { ...env, NODES: uplink.to(env.NODES) });
+    this.#uplink = uplink;
+  }
+
   override async fetch(request: Request): Promise<Response> {
     const path = pathOf(request);
     if (path === paths.abort) this.ctx.abort("a crash was asked for");
-    return path === echoPath ? new Response(null) : super.fetch(request);
+    if (path === outagePath) this.#uplink.cut(await request.json<Outage>());
+    if (path === outagePath || path === echoPath) return new Response(null);
+    return this.#uplink.pass(() => super.fetch(request));
   }
 }
+
+const ownUrl = "https://timberline";
 
 /** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
 export class Probe extends DurableObject<TrialEnv> {
   override async fetch(request: Request): Promise<Response> {
-    const { region, act } = await request.json<ProbeOrder>();
-    const beganAt = Date.now();
-    if (typeof act === "number")
-      await linkTo(this.env.NODES, addressOf(this.env, act)).stub.fetch(`https://node${echoPath}`);
-    else await perform(this.#clientIn(region as Region).log(probedLog), act);
-    return Response.json(Date.now() - beganAt);
+    return Response.json(await this.#measure(await request.json<ProbeOrder>()));
   }
 
-  /** The router finds the nearest node by `cf`, which the platform adds only to requests from outside. So this client adds it. */
-  #clientIn(region: Region): Timberline {
-    const { latitude, longitude } = places[region];
+  async #measure({ region, act }: ProbeOrder): Promise<number> {
+    if (typeof act === "number") return timed(() => this.#call(act, echoPath));
+    // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
+    const { latitude, longitude } = places[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };
-    return new Timberline({
-      url: "https://timberline",
-      fetch: (url, init) => serveOwn(new Request(url, { ...init, cf }), this.env),
-    });
+    const fetch = (url: string, init: RequestInit) => serveOwn(new Request(url, { ...init, cf }), this.env);
+    const client = new Timberline({ url: ownUrl, fetch });
+    if (typeof act === "object") return this.#during(act, client);
+    if (act !== "burst") return timed(() => perform(client, probedLog, act));
+    const { webSocket, status } = await fetch(`${ownUrl}/v1/sessions`, { headers: { Upgrade: "websocket" } });
+    if (webSocket === null) throw new Error(`The session was refused with ${status}.`);
+    webSocket.accept();
+    return slowestOfBurst(webSocket, probedLog);
+  }
+
+  /** The probe begins the outage itself, so that its requests meet all of it. */
+  async #during(outage: Outage, client: Timberline): Promise<number> {
+    const append = () => perform(client, probedLog, "append");
+    if (outage.isAwake) await append().then(append);
+    await this.#call(outage.node, outagePath, { method: "POST", body: JSON.stringify(outage) });
+    return timed(() =>
+      Promise.all([
+        append(),
+        perform(client, probedLog, "linearizable"),
+        client.logsPage({ limit: 1 }),
+        client.cluster().status(),
+      ]),
+    );
+  }
+
+  #call(node: number, path: string, init?: RequestInit): Promise<Response> {
+    return linkTo(this.env.NODES, addressOf(this.env, node)).stub.fetch(`https://node${path}`, init);
   }
 }

@@ -110,7 +110,8 @@ test("a local rehearsal takes every step", async () => {
   const { code, stdout, stderr } = await new Run(program).ended;
   expect(code, stdout + stderr).toBe(0);
   const text = readFileSync(report, "utf8");
-  expect(text).not.toMatch(/not run|NaN|undefined|[0-9a-f]{32}/);
+  expect(text.match(/^.* \| not run/gm)).toEqual(["| pause: a whole region | not run"]);
+  expect(text).not.toMatch(/NaN|undefined|[0-9a-f]{32}/);
   for (const check of [
     "writers and tails",
     "cache",
@@ -120,7 +121,14 @@ test("a local rehearsal takes every step", async () => {
     "removal",
   ])
     expect(text).toContain(`| ${check} | passed |`);
-  for (const figure of ["round trip from weur", "latency from here", "latency from enam", "appends a second"])
+  for (const figure of [
+    "round trip from weur",
+    "latency from here",
+    "latency from enam",
+    "pause: the leader hangs",
+    "pause: a split",
+    "appends a second",
+  ])
     expect(text).toContain(`| ${figure} | measured |`);
   // Each of eight appends is stored by at least two nodes.
   expect(

@@ -1,17 +1,12 @@
 import { randomUUID } from "node:crypto";
 import { slowestOfBurst } from "../../../src/rehearsal/burst.ts";
+import { timed } from "../../../src/rehearsal/protocol.ts";
 import { LOG } from "../cluster.ts";
 import { Client } from "./client.ts";
 import { clientRegions, type DistantCluster, LEADER, shortestMs } from "./cluster.ts";
 import { latencyRow, type Row } from "./row.ts";
 
 const SAMPLES = 5;
-
-async function timed(request: () => Promise<unknown>): Promise<number> {
-  const beganAt = performance.now();
-  await request();
-  return performance.now() - beganAt;
-}
 
 /** The shortest sample shows the way of the messages, and no load on this machine. */
 async function shortest(sample: () => Promise<number>): Promise<number> {

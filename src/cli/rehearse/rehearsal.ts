@@ -7,6 +7,7 @@ import { span } from "../../wording/text.ts";
 import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { cache } from "./cache.ts";
+import { pauses, splitPause } from "./pauses.ts";
 import { checked, type Finding, notRun, type Plan, type Secrets, type Stage, type Trial } from "./stage.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
@@ -67,6 +68,8 @@ function stepsOf({ stage, directory }: Setting): Readonly<Record<string, Step>> 
     cache,
     "wake from sleep": wake,
     "new leader after a reset": failover,
+    pauses,
+    "pause: a split": splitPause,
     "public suite": (trial) => publicSuite(trial, directory),
     "appends a second": throughput,
   };

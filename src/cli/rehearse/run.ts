@@ -109,8 +109,8 @@ export class LocalStage implements Stage {
   }
 }
 
-/** The work of one node for the whole public suite and the short steps: counted in a local run, and rounded up. */
-const restOfNode = { requests: 6_000, rows: 9_000 };
+/** The work of one node for the whole public suite and the short steps: an estimate from a local run. */
+const restOfNode = { requests: 7_000, rows: 11_000 };
 
 /** The time of all steps except the steady load, ms. */
 const restMs = 900_000;

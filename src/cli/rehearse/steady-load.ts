@@ -21,7 +21,8 @@ export const steadyAppends = ({ time }: Plan): number => Math.ceil((appendsPerS 
 
 /** Appends at a steady rate while tails follow. Then each tail, and a read, must have exactly what was acknowledged. */
 export async function steadyLoad({ client, time, signal }: Trial): Promise<readonly Finding[]> {
-  const log = client.log("steady");
+  // The later split does not move this name, so nobody pays for a copy of these records.
+  const log = client.log("steady-load");
   await log.create({}, { signal });
   const faults: string[] = [];
   const note = (error: unknown): void => void faults.push(sentenceOf(error));

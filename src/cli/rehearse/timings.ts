@@ -1,7 +1,15 @@
 import type { ClusterMember } from "../../client/cluster-status.ts";
 import { pause } from "../../client/pause.ts";
 import { askOnce } from "../../local/requests.ts";
-import { type Act, type ProbeOrder, perform, probedLog, trialPaths } from "../../rehearsal/protocol.ts";
+import { burstAppends } from "../../rehearsal/burst.ts";
+import {
+  type Act,
+  type ProbeOrder,
+  perform,
+  probedLog,
+  timed,
+  trialPaths,
+} from "../../rehearsal/protocol.ts";
 import { count, rounded, span } from "../../wording/text.ts";
 import { type Measured, measure } from "../measure.ts";
 import { checked, type Finding, measured, type Plan, type Trial } from "./stage.ts";
@@ -9,7 +17,7 @@ import { collect, differenceOf, type Entry } from "./steady-load.ts";
 
 /** Each latency is the median of this many requests. */
 const samples = 9;
-const pollMs = 250;
+export const pollMs = 250;
 /** An object leaves memory about 10 s after its last event. This is twice that, ms. */
 const hibernatedMs = 20_000;
 /** How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all the time. */
@@ -22,6 +30,7 @@ const growthMin = 1.2;
 
 const actNames: Readonly<Record<Act, string>> = {
   append: "append",
+  first: "first append",
   linearizable: "read",
   local: "local read",
 };
@@ -41,21 +50,47 @@ export async function roundTrips(trial: Trial): Promise<readonly Finding[]> {
 
 /** Measures appends and reads, from this machine and from each region. */
 export async function latencies(trial: Trial): Promise<readonly Finding[]> {
-  const log = trial.client.log(probedLog);
   const findings: Finding[] = [];
   for (const region of [null, ...new Set(trial.regions)]) {
     const parts: string[] = [];
     for (const [act, name] of Object.entries(actNames) as [Act, string][]) {
       const sample = () =>
-        region === null ? timed(() => perform(log, act, trial.signal)) : probe(trial, { region, act });
+        region === null
+          ? timed(() => perform(trial.client, probedLog, act, trial.signal))
+          : probe(trial, { region, act });
       parts.push(`${name} ${await medianOf(sample)}`);
     }
     const leader = await leaderOf(trial);
+    if (region !== null) {
+      parts.push(
+        `slowest of ${burstAppends} in a session ${rounded(await probe(trial, { region, act: "burst" }))} ms`,
+      );
+      parts.push(`shortest path ${rounded(await shortestPathMs(trial, region, leader))} ms`);
+    }
     findings.push(
       measured(`latency from ${region ?? "here"}`, `${parts.join(", ")}; leader in ${leader.region}`),
     );
   }
   return findings;
+}
+
+/** To the leader, to its nearest majority, and back. Of three nodes, the leader and the follower in `region` are a majority. */
+async function shortestPathMs(trial: Trial, region: string, leader: ClusterMember): Promise<number> {
+  const tripMs = (from: string) => medianMs(() => probe(trial, { region: from, act: leader.id }));
+  const leaderMs = await tripMs(region);
+  if (trial.regions.length === 3 && region !== leader.region) return leaderMs;
+  const answersMs = (await Promise.all(trial.regions.map(tripMs))).sort((a, b) => a - b);
+  return leaderMs + (answersMs[Math.floor(answersMs.length / 2)] ?? 0);
+}
+
+/** Waits until the cluster is asleep. False: that takes too long. */
+export async function fallsAsleep(trial: Trial): Promise<boolean> {
+  const deadline = performance.now() + sleepPatienceMs;
+  while (!(await statusOf(trial)).asleep) {
+    if (performance.now() > deadline) return false;
+    await pause(pollMs, trial.signal);
+  }
+  return true;
 }
 
 /**
@@ -65,12 +100,8 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
 export async function wake(trial: Trial): Promise<readonly Finding[]> {
   const what = "wake from sleep";
   const { region } = await leaderOf(trial);
-  const deadline = performance.now() + sleepPatienceMs;
-  while (!(await statusOf(trial)).asleep) {
-    if (performance.now() > deadline)
-      return [checked(what, false, `still awake after ${span(sleepPatienceMs)}`)];
-    await pause(pollMs, trial.signal);
-  }
+  if (!(await fallsAsleep(trial)))
+    return [checked(what, false, `still awake after ${span(sleepPatienceMs)}`)];
   const sleptMs = Math.min(hibernatedMs, trial.time);
   await pause(sleptMs, trial.signal);
   const tookMs = await probe(trial, { region, act: "append" });
@@ -99,7 +130,7 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const next = await leaderOf(trial);
     if (next.term === old.term) continue;
     const fault = differenceOf(acknowledged, await collect(log.read({ signal })));
-    const told = `${rounded(tookMs)} ms until the next append, ${old.region} to ${next.region}`;
+    const told = `${rounded(tookMs)} ms until the next append (the goal is 700 ms), ${old.region} to ${next.region}`;
     return [checked(what, fault === null, `${told}; ${fault ?? "no record lost or doubled"}`)];
   }
   return [checked(what, false, `no election after ${count(resetsMax, "reset")}`)];
@@ -120,7 +151,7 @@ export async function throughput({ client, writers: most, signal }: Trial): Prom
   for (const writers of levelsUpTo(most)) {
     let left = writers * appendsOfWriter;
     const goesOn = (): boolean => left-- > 0;
-    const result = await measure(writers, goesOn, () => perform(log, "append", signal));
+    const result = await measure(writers, goesOn, () => perform(client, log.name, "append", signal));
     levels.push({ ...result, writers });
   }
   return [measured("appends a second", throughputText(levels))];
@@ -140,7 +171,7 @@ export function throughputText(levels: readonly Level[]): string {
 
 export const statusOf = ({ client, signal }: Trial) => client.cluster().status({ signal });
 
-async function leaderOf(trial: Trial): Promise<ClusterMember> {
+export async function leaderOf(trial: Trial): Promise<ClusterMember> {
   for (;;) {
     const { leader, members } = await statusOf(trial);
     const member = members.find(({ id }) => id === leader);
@@ -149,7 +180,7 @@ async function leaderOf(trial: Trial): Promise<ClusterMember> {
   }
 }
 
-const probe = async (trial: Trial, what: ProbeOrder): Promise<number> =>
+export const probe = async (trial: Trial, what: ProbeOrder): Promise<number> =>
   Number(await order(trial, trialPaths.probe, what));
 
 /** Asks the trial Worker, once: a repeated reset would hit the node's next instance. */
@@ -157,14 +188,11 @@ function order({ url, token, signal }: Trial, path: string, json: unknown): Prom
   return askOnce(new URL(url + path), token, { method: "POST", body: JSON.stringify(json), signal });
 }
 
-async function timed(action: () => Promise<unknown>): Promise<number> {
-  const beganAt = performance.now();
-  await action();
-  return performance.now() - beganAt;
-}
-
-async function medianOf(sample: () => Promise<number>): Promise<string> {
+async function medianMs(sample: () => Promise<number>): Promise<number> {
   const timesMs: number[] = [];
   while (timesMs.length < samples) timesMs.push(await sample());
-  return `${rounded(timesMs.sort((a, b) => a - b)[(samples - 1) / 2] ?? Number.NaN)} ms`;
+  return timesMs.sort((a, b) => a - b)[(samples - 1) / 2] ?? Number.NaN;
 }
+
+const medianOf = async (sample: () => Promise<number>): Promise<string> =>
+  `${rounded(await medianMs(sample))} ms`;
