@@ -16,8 +16,8 @@ export const network = {
   scale: 1,
   /** Each delay is multiplied by a random factor from 1 up to this one. */
   jitter: 1,
-  /** The calls to objects so far. */
-  calls: 0,
+  /** The calls to objects so far, by the path of their URL. */
+  calls: {} as Record<string, number>,
 };
 
 /** How often a waiting message looks at the faults, ms. It must poll: workerd ends a request that waits only for another one. */
@@ -91,7 +91,8 @@ export async function carry(
   there: Path,
   back: Path,
 ): Promise<Response> {
-  network.calls += 1;
+  const { pathname } = new URL(request.url);
+  network.calls[pathname] = (network.calls[pathname] ?? 0) + 1;
   if (!there.isOpen) await there.travel(0, request.signal);
   request.headers.set(delayHeader, String(there.nextDelayMs()));
   const answer = stub.fetch(request);

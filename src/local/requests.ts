@@ -169,12 +169,16 @@ export class Distance {
     await this.#ask("PUT", name, String(factor));
   }
 
-  /** The calls to objects so far. */
-  async calls(): Promise<number> {
+  /** The calls to objects so far, by the path of their URL. */
+  async calls(): Promise<Record<string, number>> {
     return (await this.#ask("GET", "", null)).calls;
   }
 
-  #ask(method: string, path: string, body: string | null): Promise<{ readonly calls: number }> {
+  #ask(
+    method: string,
+    path: string,
+    body: string | null,
+  ): Promise<{ readonly calls: Record<string, number> }> {
     return askOnce(new URL(distancePath + path, this.#url), this.#token, { method, body });
   }
 }

@@ -48,7 +48,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     console.log(modeOf(vars));
     const cluster = await startLocked({ nodes: data.nodes, vars, port, signal, onLate }, data);
     try {
-      if (vars.DISTANT === "on") console.log(distanceAdvice(cluster.url));
+      if (options.vars.DISTANT === "on") console.log(distanceAdvice(cluster.url));
       console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, options));
       if (!signal.aborted) await once(signal, "abort");
     } finally {

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { WebSocket } from "undici";
 import { expect, test } from "vitest";
 import { regionHeader } from "../../src/distance/protocol.ts";
 import { roundTripMs } from "../../src/distance/round-trips.ts";

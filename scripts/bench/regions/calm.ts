@@ -15,22 +15,21 @@ export async function measureCalm(cluster: DistantCluster, seconds: number): Pro
   const before = await terms();
   const even = await callsPerThousand(cluster, Math.min(seconds, BASELINE_S));
   await cluster.distance.set("jitter", 3);
-  const measured = await callsPerThousand(cluster, seconds);
+  const uneven = await callsPerThousand(cluster, seconds);
   await cluster.distance.set("jitter", 1);
   const changes = (await terms()) - before;
+  const compared = (key: keyof typeof even, what: string): Row => {
+    const [measured, limit] = [uneven[key], even[key]];
+    return { what, measured, limit, holds: measured <= 1.05 * limit, note: "against no jitter" };
+  };
   return [
     { what: "calm: changes of leader", measured: changes, limit: 0, holds: changes === 0, note: "new terms" },
-    {
-      what: "calm: calls for 1,000 requests",
-      measured,
-      limit: even,
-      holds: measured <= 1.05 * even,
-      note: "against no jitter",
-    },
+    compared("all", "calm: calls for 1,000 requests"),
+    compared("requests", "calm: of these, without Raft's messages"),
   ];
 }
 
-async function callsPerThousand({ url, distance }: DistantCluster, seconds: number): Promise<number> {
+async function callsPerThousand({ url, distance }: DistantCluster, seconds: number) {
   const writers = clientRegions.map((region) => ({ client: new Client(url, region), log: randomUUID() }));
   await Promise.all(writers.map(({ client, log }) => client.create(log)));
   const requests = writers.flatMap(({ client, log }): (() => Promise<unknown>)[] => [
@@ -43,5 +42,8 @@ async function callsPerThousand({ url, distance }: DistantCluster, seconds: numb
   await steadily({ rate: RATE * writers.length, seconds }, async () =>
     requests[sent++ % requests.length]?.(),
   );
-  return (1_000 * ((await distance.calls()) - before)) / sent;
+  const after = await distance.calls();
+  const to = (path: string): number => (1_000 * ((after[path] ?? 0) - (before[path] ?? 0))) / sent;
+  const all = Object.keys(after).reduce((sum, path) => sum + to(path), 0);
+  return { all, requests: all - to("/messages") };
 }
