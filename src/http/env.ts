@@ -17,6 +17,8 @@ export interface Env extends AdmittingVars {
   /** How many Raft groups share the logs. It counts only at the bootstrap. */
   readonly GROUPS?: string;
   readonly ELECTION_TIMEOUT_MS?: string;
+  /** See `isDistant`. */
+  readonly DISTANT?: string;
   readonly TENANT_SHARE?: string;
   /** The required claims `iss` and `aud` of signed tokens. */
   readonly JWT_ISSUER?: string;

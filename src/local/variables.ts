@@ -29,4 +29,5 @@ export const variableNames: readonly string[] = [
 ];
 
 /** Whether a local cluster reads a variable of this name. */
-export const isLocalVariable = (name: string): boolean => [...variableNames, ...testKnobs].includes(name);
+export const isLocalVariable = (name: string): boolean =>
+  [...variableNames, ...testKnobs, "DISTANT"].includes(name);

@@ -26,6 +26,7 @@ import { Replacer } from "./chores/replacer.ts";
 import { Scrubber } from "./chores/scrubber.ts";
 import { StorageLimit } from "./chores/storage-limit.ts";
 import { Sweeper } from "./chores/sweeper.ts";
+import { FailureDetector } from "./failure-detector.ts";
 import { Growth } from "./groups/growth.ts";
 import { Splits } from "./groups/splits.ts";
 import { Splitter } from "./groups/splitter.ts";
@@ -38,7 +39,8 @@ import { Replica } from "./reading/replica.ts";
 import { awaitTurn, type MemberParts, type MemberRequest } from "./requests/context.ts";
 import { Load, requestCostMs } from "./requests/load.ts";
 import { Quotas } from "./requests/quotas.ts";
-import { openRequest } from "./requests/serve.ts";
+import { RecentRequests } from "./requests/recent-requests.ts";
+import { openRequest, replyTo } from "./requests/serve.ts";
 import { serveJoining } from "./requests/serve-command.ts";
 import { withConsistency } from "./requests/serve-query.ts";
 import { Readers, type Ticket, Waiting } from "./requests/waiting.ts";
@@ -158,6 +160,9 @@ export class Member {
       growth: this.growth,
       logs: this.#logs,
       quotas: new Quotas(node, this.#logs, pace, notes),
+      detector: new FailureDetector({ ...node, counters: this.counters, write }, options.pingMs),
+      recent: new RecentRequests(),
+      writesForReads: options.writesForReads,
       joining: [],
       write,
     };
@@ -201,12 +206,14 @@ export class Member {
       this.readers.report(messages);
       this.raft.reportStorage(this.#storageLimit.bytes);
       for (const message of messages) {
+        if (this.#parts.detector.ignores(message)) continue;
         if (message.type === "AppendEntries" && message.sleep)
           this.#compaction.look(this.now(), true, this.#storageLimit.isShort);
         if (message.type === "AppendEntriesAccepted")
           this.#storageLimit.heard(message.from, message.storageBytes);
         this.raft.step(message, this.now());
         this.#take(reply);
+        this.#parts.detector.received(message);
       }
     });
   }
@@ -224,7 +231,8 @@ export class Member {
     give: (answer: Answer) => void,
   ): () => void {
     const request = withConsistency(asked, this.raft.state);
-    const measured = this.counters.arrived(request, give);
+    const reply = replyTo(this.#parts, request, give);
+    const measured = this.counters.arrived(request, reply);
     // A removed node learns of no more commits, so it can't serve reads.
     const { isOut } = this.replica;
     const refusal = isOut ? "not-leader" : this.#load.refusal(request, this.#waiting.unconfirmed);
@@ -240,6 +248,7 @@ export class Member {
       measured.answer(given);
     });
     this.#enterInTurn(request, ticket, (waitedMs) => {
+      if (request.asker) this.#waiting.forFollower({ follower: request.asker.id, ticket, give: reply });
       measured.isHandedOn = request.kind !== "query" && this.raft.state.role.name !== "leader";
       admitted.served();
       const { length } = this.#parts.joining;
@@ -259,7 +268,9 @@ export class Member {
       if (!ticket.isAnswered) pace.charge(tenant, leads ? requestCostMs(request) : costMs.request);
       this.#enter(() => input(waitedMs));
     };
-    if (request.kind === "query" && (leads || request.consistency === "local")) this.#enter(() => input(0));
+    const isOwnQuery = request.kind === "query" && (leads || request.consistency === "local");
+    // A node that lets a question for the leader wait would seem to hang.
+    if (isOwnQuery || request.kind === "leader") this.#enter(() => input(0));
     else if (!pace.mustWait(tenant)) enter(0);
     else {
       const since = this.now();
@@ -382,7 +393,7 @@ export class Member {
     outbox.send((to, messages) => this.#send(to, messages));
     this.#storage.flush();
     this.#storageLimit.review(this.now());
-    if (this.#wrote === "before" || this.#wrote === "behind") this.#awaitDisk();
+    if (this.#wrote === "before" || this.#wrote === "behind" || this.raft.awaitsOwnCopy) this.#awaitDisk();
     outbox.reply();
     this.#waiting.settle(outbox.reads);
     this.counters.watchLeader(this.raft.state);
@@ -397,6 +408,10 @@ export class Member {
     for (const input of inputs) input();
     serveJoining(this.#parts);
     this.splitter.review(false);
+    if (this.#waiting.unconfirmed > 0) {
+      this.raft.writeForReads();
+      this.#take(null);
+    }
     const maySleep = this.raft.maySleep(this.now());
     if (maySleep) this.#doChores(true);
     this.#notifier.review();
@@ -480,11 +495,11 @@ export class Member {
 
   /**
    * A candidate's vote for itself and a leader's own copy count only when they are durable. New requests gather meanwhile. A
-   * follower need not wait: the output gate holds back its answers.
+   * follower waits only if it commits by itself. Otherwise the output gate holds back its answers.
    */
   #awaitDisk(): void {
     const { role } = this.raft.state;
-    if (role.name !== "candidate" && role.name !== "leader") return;
+    if (role.name !== "candidate" && role.name !== "leader" && !this.raft.awaitsOwnCopy) return;
     const mark = this.raft.mark();
     this.#syncs += 1;
     this.#host.sync(() => {

@@ -1,7 +1,7 @@
 import { groupsMax } from "../log/slot.ts";
 import type { Options } from "../raft/types.ts";
 import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
-import { ELECTION_TIMEOUT_MS } from "../transport/time.ts";
+import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 import type { ArchiveOptions } from "./archive/archiver.ts";
 import type { WriterOptions } from "./chores/writers.ts";
 import type { SplitOptions } from "./groups/growth.ts";
@@ -34,11 +34,15 @@ type Knob = (typeof testKnobs)[number];
 
 /** The variables of the Worker that make the options of a node. */
 export type NodeVars = {
-  readonly [Name in keyof typeof defaults | "REGIONS" | "GROUPS" | "LOCAL" | Knob]?: string;
+  readonly [Name in keyof typeof defaults | "REGIONS" | "GROUPS" | "LOCAL" | "DISTANT" | Knob]?: string;
 };
 
 /** Options that are the same for all nodes. The rank of each node follows from its region. */
 export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
+  /** How long a leader has to answer a follower's ping, ms: see `FailureDetector`. */
+  readonly pingMs: number;
+  /** Whether a linearizable read is confirmed by a no-op, which needs only the nearest majority (decision 32). */
+  readonly writesForReads: boolean;
   /** Preferred regions of the leader, the best first. */
   readonly leaderRegions: readonly string[];
   /** Whether leadership goes to where most appends enter. */
@@ -71,6 +75,9 @@ const writersWindows = 6;
 /** Two heartbeats in a row may be lost or late without an election: see decision 13. */
 const heartbeatsPerTimeout = 4;
 
+/** More than the longest round trip between two regions: see decision 13. */
+const pingMsMin = 500;
+
 /** What Cloudflare lets one object store, and on the free plan the whole account, bytes. */
 const platformBytes = { paid: 10_000_000_000, free: 1_000_000_000, freeAccount: 5_000_000_000 };
 
@@ -90,6 +97,9 @@ export function optionsFrom(given: NodeVars): NodeOptions {
   return {
     electionTimeoutMs,
     heartbeatMs,
+    pingMs: Math.max(heartbeatMs, pingMsMin),
+    // On one machine a write saves no time. On the free plan, reads would use up the rows of the day.
+    writesForReads: isPaid && isDistant(vars),
     checkQuorum: true,
     sleepAfterMs: constant("SLEEP_AFTER_MS", 1_000, 0),
     inflightMax: 8,

@@ -9,7 +9,17 @@ import {
   type State,
 } from "./state.ts";
 import type { RaftTrace } from "./trace.ts";
-import type { HardState, Index, LogReader, NodeId, Options, SleepMark, SnapshotMark, Term } from "./types.ts";
+import {
+  type HardState,
+  type Index,
+  type LogReader,
+  type NodeId,
+  type Options,
+  type SleepMark,
+  type SnapshotMark,
+  type Term,
+  toIndex,
+} from "./types.ts";
 
 /** What a node reads from its disk when it starts, and its settings. */
 export interface RaftInit {
@@ -41,6 +51,7 @@ export function boot(init: RaftInit, now: number): State {
     role: { name: "follower" },
     leader: null,
     leaderHeardAt: Number.NEGATIVE_INFINITY,
+    leaderDurableIndex: toIndex(0),
     electionDeadline: 0,
     isRemoved: hardState.isRemoved === true,
     sleepMark: null,
@@ -52,6 +63,8 @@ export function boot(init: RaftInit, now: number): State {
   adoptConfiguration(state, init.lastIndex);
   assertReadable(state.configuration);
   resetElectionDeadline(state, now);
+  // A node that has probably led its term would wait in vain for that term's leader (decision 31).
+  if (hardState.votedFor === init.id && init.lastTerm === hardState.currentTerm) state.electionDeadline = now;
   if (sleepMark !== null) resumeAsleep(state, sleepMark, now);
   return state;
 }

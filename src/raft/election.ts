@@ -20,12 +20,12 @@ import type { Index, NodeId, Term } from "./types.ts";
  * Starts an election with a pre-vote: would a majority vote for this node? No node enters the new term yet, so a node that
  * was cut off does not depose the leader when it returns (thesis §9.6).
  */
-export function campaign(state: State, now: number): void {
+export function campaign(state: State, now: number, why: "election-timeout" | "leader-suspected"): void {
   resetElectionDeadline(state, now);
   if (!canLead(state)) return;
   state.leader = null;
   const votes = new Map([[state.id, true]]);
-  takeRole(state, { name: "pre-candidate", votes }, "election-timeout");
+  takeRole(state, { name: "pre-candidate", votes }, why);
   const { lastIndex, lastTerm } = state;
   ask(state, { type: "PreVote", term: state.currentTerm + 1, lastIndex, lastTerm });
   if (electionResult(state.configuration, votes) === "won") becomeCandidate(state, now, "pre-votes-won");
@@ -94,6 +94,8 @@ export function hasLiveLeader(state: State, now: number): boolean {
 }
 
 export function onPreVote(state: State, message: PreVote, now: number): void {
+  // A node that asks for votes in a later term does not lead any more.
+  if (message.from === state.leader && message.term > state.currentTerm) state.leader = null;
   const refusedFor = preVoteRefusal(state, message, now);
   traceVote(state, message, refusedFor);
   const granted = refusedFor === null;

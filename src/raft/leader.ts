@@ -72,6 +72,7 @@ function leaderFrom(state: State, termStart: Index, now: number, progress: (id: 
     name: "leader",
     termStart,
     durableIndex: toIndex(0),
+    delegatedIndex: toIndex(0),
     peers: new Map(others.map((id) => [id, progress(id)])),
     catchUps: catchUpsOf(learners, termStart, now),
     reads: noReads(),

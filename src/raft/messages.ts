@@ -9,6 +9,7 @@ export type Message =
   | AppendEntries
   | AppendEntriesAccepted
   | AppendEntriesRejected
+  | LeaderDurable
   | TimeoutNow
   | Removed
   | Faulty
@@ -124,6 +125,16 @@ export interface InstallSnapshotResponse extends Envelope {
   readonly prevIndex: Index;
   /** The follower's commit index afterwards: it holds the leader's log up to here. */
   readonly commitIndex: Index;
+}
+
+/**
+ * From a leader to a follower with which it is a majority: the follower may count the leader's copy (decision 32). It travels with
+ * the answer to a forwarded request.
+ */
+export interface LeaderDurable extends Envelope {
+  readonly type: "LeaderDurable";
+  /** The leader's log is durable up to this entry, which has the leader's term. */
+  readonly index: Index;
 }
 
 /** From a leader to its successor: campaign now (thesis §3.10). */

@@ -1,6 +1,7 @@
 import { onOwnLogDurable, onUnreachable } from "./answers.ts";
 import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
-import { campaign, canLead, onOwnVoteDurable } from "./election.ts";
+import { campaign, canLead, hasLiveLeader, onOwnVoteDurable } from "./election.ts";
+import { committableAt, delegateCommit } from "./follower-commit.ts";
 import { firstFormat } from "./format.ts";
 import { appendCommand, appendNoop, quorumHeardAt } from "./leader.ts";
 import {
@@ -10,8 +11,8 @@ import {
   nextConfiguration,
   raiseFormat,
 } from "./membership.ts";
-import type { Message } from "./messages.ts";
-import { beginRead, settleReads } from "./reads.ts";
+import type { LeaderDurable, Message } from "./messages.ts";
+import { beginRead, readsWantEntry, settleReads } from "./reads.ts";
 import type { DurableMark, NotTaken, Ready } from "./ready.ts";
 import { dismissStranger, isHeard, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
@@ -89,12 +90,26 @@ export class Raft {
   /**
    * Begins a linearizable read that covers the index `atLeast` and all committed entries. Returns its context, which is unique
    * within the term. `ready` hands the read out when it is confirmed, unless this node stops leading first. `asker` is the peer
-   * that forwarded the read.
+   * that forwarded the read. `mayWrite`: see `writeForReads`.
    */
-  read(atLeast: Index, asker: Asker | null = null): number | "not-leader" {
+  read(atLeast: Index, asker: Asker | null = null, mayWrite = false): number | "not-leader" {
     const state = this.#state;
     this.#expectAwake();
-    return state.role.name === "leader" ? beginRead(state, state.role, atLeast, asker) : "not-leader";
+    return state.role.name === "leader"
+      ? beginRead(state, state.role, atLeast, asker, mayWrite)
+      : "not-leader";
+  }
+
+  /** A leader appends a no-op if that confirms a read sooner, and the read may write. Call it before `replicate`. */
+  writeForReads(): void {
+    const { role } = this.#state;
+    if (role.name === "leader" && readsWantEntry(this.#state, role)) this.appendNoop();
+  }
+
+  /** The message that lets a follower commit the entry at `index` by itself. Null: it can't, or not yet. */
+  delegateCommit(to: NodeId, index: Index): LeaderDurable | null {
+    const { role } = this.#state;
+    return role.name === "leader" ? delegateCommit(this.#state, role, to, index) : null;
   }
 
   /**
@@ -140,6 +155,25 @@ export class Raft {
     const { role } = this.#state;
     if (role.name === "leader") endLateTransfer(role, now);
     else this.tick(now);
+  }
+
+  /** The host has found that the leader does not answer. This has the effect of an election timeout. */
+  suspectLeader(now: number): void {
+    this.#expectTaken();
+    if (this.#state.role.name === "leader") return;
+    wake(this.#state, now);
+    campaign(this.#state, now, "leader-suspected");
+  }
+
+  /** A pre-candidate leaves the election to another one. This has the effect of lost answers to its pre-vote. */
+  withdraw(now: number): void {
+    const { role, currentTerm } = this.#state;
+    if (role.name === "pre-candidate") becomeFollower(this.#state, currentTerm, null, now, "withdrawn");
+  }
+
+  /** Whether this node refuses pre-votes, because it has heard a leader recently. */
+  hasLiveLeader(now: number): boolean {
+    return hasLiveLeader(this.#state, now);
   }
 
   /** A message to `peer` was lost, or may have been: probe the peer with the next heartbeat. */
@@ -200,7 +234,14 @@ export class Raft {
 
   /** How far this node has written, to be passed to `durable` later. */
   mark(): DurableMark {
-    return { term: this.#state.currentTerm, lastIndex: this.#state.lastIndex };
+    const { currentTerm: term, lastIndex, lastTerm } = this.#state;
+    return { term, lastIndex, lastTerm };
+  }
+
+  /** Whether this follower commits more as soon as `durable` tells it that all its writes are durable. */
+  get awaitsOwnCopy(): boolean {
+    const { leaderDurableIndex, commitIndex } = this.#state;
+    return leaderDurableIndex > commitIndex && committableAt(this.#state, this.mark()) > commitIndex;
   }
 
   /**
@@ -213,6 +254,7 @@ export class Raft {
     if (mark.term !== state.currentTerm) return;
     onOwnVoteDurable(state, now);
     if (state.role.name === "leader") onOwnLogDurable(state, state.role, mark.lastIndex, now);
+    else state.commitIndex = committableAt(state, mark);
   }
 
   /** Takes the effects of the inputs since the last call. */
@@ -240,7 +282,7 @@ function doWhatIsDue(state: State, now: number): void {
     // Every tick probes: a leader that has restarted does not know when it last probed.
     if (role.name === "leader") probeAbsent(state, role, now);
   } else if (role.name !== "leader") {
-    if (now >= state.electionDeadline) campaign(state, now);
+    if (now >= state.electionDeadline) campaign(state, now, "election-timeout");
   } else if (now >= quorumDeadline(state, role, now)) {
     becomeFollower(state, state.currentTerm, null, now, "no-majority-heard");
   } else {

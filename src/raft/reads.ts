@@ -8,10 +8,16 @@ export const noReads = (): PendingReads => ({ round: 0, confirmedRound: 0, waiti
  * Begins a read that covers the index `atLeast` and all committed entries, and returns its context. If `asker` is in this term,
  * its request counts as its answer to the next round: when the read began, it had voted for no later leader.
  */
-export function beginRead(state: State, leader: Leader, atLeast: Index, asker: Asker | null): number {
+export function beginRead(
+  state: State,
+  leader: Leader,
+  atLeast: Index,
+  asker: Asker | null,
+  mayWrite: boolean,
+): number {
   const { reads } = leader;
   reads.contexts += 1;
-  const index = toIndex(Math.max(atLeast, state.commitIndex, leader.termStart));
+  const index = toIndex(Math.max(atLeast, state.commitIndex, leader.termStart, leader.delegatedIndex));
   const follower = asker?.term === state.currentTerm ? asker.id : null;
   const { lastIndex } = state;
   reads.waiting.push({
@@ -20,6 +26,7 @@ export function beginRead(state: State, leader: Leader, atLeast: Index, asker: A
     index,
     follower,
     lastIndex,
+    mayWrite,
     majorityAt: null,
   });
   return reads.contexts;
@@ -73,4 +80,14 @@ export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader,
   if (transfer !== null && peers.get(transfer.to)?.isSilent === false) return false;
   const answers = (id: NodeId): number => (peers.get(id)?.isSilent ? 0 : 1);
   return reachedByMajority(state.configuration, answers) > reachedByReadQuorum(state.configuration, answers);
+}
+
+/**
+ * Whether a read wants a new entry at once (decision 32). Its commit needs only the nearest majority, and a read quorum is larger
+ * than that from three voters on. At most one such entry is in flight: the reads that come meanwhile share the next one.
+ */
+export function readsWantEntry(state: State, leader: Leader): boolean {
+  if (state.commitIndex < state.lastIndex || state.configuration.voters.length < 3) return false;
+  settleReads(state, leader);
+  return leader.reads.waiting.some(({ mayWrite }) => mayWrite);
 }

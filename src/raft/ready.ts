@@ -53,6 +53,7 @@ export interface Ready {
 export interface DurableMark {
   readonly term: Term;
   readonly lastIndex: Index;
+  readonly lastTerm: Term;
 }
 
 /** Why a proposal was refused. Nothing happened. */

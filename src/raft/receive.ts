@@ -10,6 +10,7 @@ import {
   onTimeoutNow,
   traceVote,
 } from "./election.ts";
+import { onLeaderDurable } from "./follower-commit.ts";
 import { newestFormat } from "./format.ts";
 import {
   type AppendEntries,
@@ -111,6 +112,9 @@ function dispatch(state: State, message: OfTerm, now: number): void {
     case "InstallSnapshot":
       followSender(state, message, now);
       onInstallSnapshot(state, message);
+      break;
+    case "LeaderDurable":
+      onLeaderDurable(state, message);
       break;
     // A node that no longer leads ignores the answers of followers.
     case "AppendEntriesAccepted":

@@ -187,6 +187,7 @@ export function disturbs(mark: SleepMark, message: Message): boolean {
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":
     case "InstallSnapshotResponse":
+    case "LeaderDurable":
     case "Removed":
     case "PreVoteResponse":
     case "RequestVoteResponse":

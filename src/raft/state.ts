@@ -42,6 +42,8 @@ export interface State {
   leader: NodeId | null;
   /** When `leader` was last heard, ms. */
   leaderHeardAt: number;
+  /** Up to here, this follower may count the copy of the leader of `currentTerm`: see `delegateCommit`. */
+  leaderDurableIndex: Index;
   /** When this node campaigns, unless it hears a leader first, ms. */
   electionDeadline: number;
   /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
@@ -85,6 +87,8 @@ export interface Leader {
   readonly termStart: Index;
   /** The leader's own log is durable up to this index. */
   durableIndex: Index;
+  /** A follower may have committed up to this index without the leader's knowledge. So reads must cover it. */
+  delegatedIndex: Index;
   /** All other members. A leaving member stays until its removal is committed. */
   readonly peers: Map<NodeId, Progress>;
   /** The catch-up rounds of each learner. */
@@ -149,6 +153,8 @@ export interface PendingRead {
   readonly follower: NodeId | null;
   /** The end of the log when the read began. */
   readonly lastIndex: Index;
+  /** Whether the leader appends a no-op for it at once, so that it need not wait for the farthest voter. */
+  readonly mayWrite: boolean;
   /** When a majority had answered its round, ms. Null: not yet. */
   majorityAt: number | null;
 }
@@ -263,6 +269,7 @@ export function enterTerm(state: State, term: Term, votedFor: NodeId | null, why
   state.trace?.({ kind: "term", from: state.currentTerm, to: term, why });
   state.currentTerm = term;
   state.votedFor = votedFor;
+  state.leaderDurableIndex = toIndex(0);
   state.effects.hardStateChanged = true;
 }
 

@@ -20,6 +20,8 @@ export type TermReason = "newer-term-seen" | "candidacy";
 /** Why a node takes another role. */
 export type RoleReason =
   | "election-timeout"
+  | "leader-suspected"
+  | "withdrawn"
   | "pre-votes-won"
   | "leadership-handed-over"
   | "votes-won"

@@ -3,10 +3,11 @@ import type { ProblemName } from "../http/problem-table.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import type { Command } from "../log/types.ts";
 import { type AccountLimit, describeLimit } from "../transport/account-limit.ts";
-import type { Answer, FailureReason } from "../transport/protocol.ts";
+import type { Answer, Failure, FailureReason } from "../transport/protocol.ts";
 import type { Call, World } from "./world.ts";
 
-const backoffMsMin = 10;
+/** The pause between attempts grows by this much with each one, ms. It must stay short for as long as an election takes. */
+const backoffStepMs = 20;
 const backoffMsMax = 250;
 /** The shortest time limit of an attempt, ms. Otherwise an attempt gets half of the remaining time, in case its node hangs. */
 const attemptMsMin = 500;
@@ -65,6 +66,8 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     timeout: ["no-leader", "No node could confirm the read in time."],
     "not-leader": ["no-leader", noLeader],
     undated: ["no-leader", noLeader],
+    "unknown-window": ["no-leader", noLeader],
+    "out-of-order": ["no-leader", noLeader],
     superseded: ["no-leader", noLeader],
     "no-such-peer": ["no-leader", noLeader],
     "no-such-cluster": ["no-leader", noLeader],
@@ -84,12 +87,19 @@ export class Attempts {
   #hasMetEmpty = false;
   #hasBootstrapped = false;
   #hasSurveyed = false;
+  /** Whether these attempts are made because another call is slow. */
+  readonly isHedge: boolean;
 
-  constructor(world: World, call: Call, group: string) {
+  constructor(world: World, call: Call, group: string, isHedge = false) {
+    this.isHedge = isHedge;
     this.#world = world;
     this.#call = call;
     this.#cluster = clusterNameOf(group);
     this.#mayHaveHappened = call.mayHaveHappened === true;
+  }
+
+  get mayHaveHappened(): boolean {
+    return this.#mayHaveHappened;
   }
 
   /** How long the next attempt may take, ms. Throws when the time is over. */
@@ -140,7 +150,7 @@ export class Attempts {
     this.#attempts++;
     if (isNamed && this.#attempts === 1) return;
     const backoffMs =
-      Math.min(backoffMsMax, backoffMsMin * 2 ** this.#attempts) * (0.5 + this.#world.random() / 2);
+      Math.min(backoffMsMax, backoffStepMs * this.#attempts) * (0.5 + this.#world.random() / 2);
     await this.#world.sleep(Math.max(0, Math.min(backoffMs, this.leftMs())));
   }
 
@@ -186,3 +196,21 @@ export function canRepeat(command: Command): boolean {
       return false;
   }
 }
+
+/** Whether another request would fail too: the node or its storage is full, or a limit is reached. */
+export function isFinal({ reason, limit }: Failure): boolean {
+  return limit !== undefined || finalReasons.has(reason);
+}
+
+const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
+  "busy",
+  "storage-full",
+  "appends-limit",
+  "bytes-limit",
+  "logs-limit",
+  "too-many-requests",
+  "too-many-readers",
+]);
+
+/** Stands for an answer that did not arrive. */
+export const lost: Failure = { kind: "failure", reason: "outcome-unknown", leader: null };

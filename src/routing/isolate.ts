@@ -9,6 +9,7 @@ import {
   prepareNode,
   startNode,
 } from "../transport/calls.ts";
+import { noticing } from "../transport/time.ts";
 import { assertSameJurisdiction, markJurisdiction, type NodesEnv, nodesOf } from "./jurisdiction.ts";
 import { type Api, createApi } from "./visit.ts";
 import type { Call, Nodes, World } from "./world.ts";
@@ -20,8 +21,11 @@ import type { Call, Nodes, World } from "./world.ts";
 export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);
   return {
-    ask: (address, request, { mayHandOn, ...options }) =>
-      askNode(linkTo(namespace, address), request, { ...options, forwarded: !mayHandOn }),
+    ask: (address, request, { mayHandOn, slow, ...options }) =>
+      askNode(linkTo(namespace, address, slow && noticing(slow)), request, {
+        ...options,
+        forwarded: !mayHandOn,
+      }),
     async status(address) {
       const status = await nodeStatus(namespace, address);
       if (status === null) await assertSameJurisdiction(env, address);
@@ -33,7 +37,8 @@ export function objectNodes(env: NodesEnv): Nodes {
     },
     start: (address) => startNode(namespace, address),
     witness: (address, news) => askWitness(namespace, address, news),
-    socket: (address, opening, timeoutMs) => openSocket(namespace, address, opening, timeoutMs),
+    socket: (address, opening, timeoutMs, slow) =>
+      openSocket(namespace, address, opening, timeoutMs, noticing(slow)),
     abort: (address, erase) => abortNode(namespace, address, erase),
   };
 }

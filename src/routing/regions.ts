@@ -41,14 +41,19 @@ export const isJurisdiction = (name: string): name is Jurisdiction => Object.has
 
 const radians = (degrees: number): number => (degrees * Math.PI) / 180;
 
-/** How far a region is from a place, for ordering only: the haversine of their central angle. Unknown regions are the farthest. */
+/** How far a region is from a place, as half of their central angle (the haversine formula). Unknown regions are the farthest. */
 export function distance(region: string, from: Place): number {
   if (!isRegion(region)) return Number.POSITIVE_INFINITY;
   const to = places[region];
   const latitude = Math.sin(radians(from.latitude - to.latitude) / 2) ** 2;
   const longitude = Math.sin(radians(from.longitude - to.longitude) / 2) ** 2;
-  return latitude + Math.cos(radians(to.latitude)) * Math.cos(radians(from.latitude)) * longitude;
+  const haversine = latitude + Math.cos(radians(to.latitude)) * Math.cos(radians(from.latitude)) * longitude;
+  return Math.asin(Math.sqrt(Math.min(1, haversine)));
 }
+
+/** As `distance`, between two regions. */
+export const distanceBetween = (region: string, other: string): number =>
+  isRegion(other) ? distance(region, places[other]) : Number.POSITIVE_INFINITY;
 
 /** The nearest other region. For a region of a jurisdiction, it is in that jurisdiction too. */
 export function neighbourOf(region: string): string {

@@ -30,20 +30,25 @@ export interface Survey {
 }
 
 /** Adds nodes to a survey that is under way, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
-type Others = (
+export type Others = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,
   found: Survey["found"],
 ) => Promise<unknown>;
 
-/** Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once. */
+/**
+ * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once.
+ * Once a majority follows one leader, the other nodes have only `graceMs` more.
+ */
 export async function survey(
   nodes: Nodes,
   members: readonly NodeAddress[],
   timeoutMs: number,
   heard?: (status: Status) => void,
   others?: Others,
+  graceMs?: number,
 ): Promise<Survey> {
+  const majority = Promise.withResolvers<void>();
   const found = new Map<NodeId, Found>();
   const errors = new Map<NodeId, TransportError>();
   const askAll = (all: readonly NodeAddress[], waitMs: number): Promise<unknown> =>
@@ -55,10 +60,12 @@ export async function survey(
     found.set(member.id, answer);
     if (typeof answer === "string") return;
     heard?.(answer);
+    if (graceMs !== undefined && agreesWith(answer, found)) majority.resolve();
     await askAll(addressesOf(member.cluster, answer.configuration), waitMs);
   };
   const asked = askAll(members, timeoutMs);
-  await Promise.all([asked, others?.(askAll, asked, found)]);
+  const all = Promise.all([asked, others?.(askAll, asked, found)]);
+  await Promise.race([all, majority.promise.then(() => orElse(graceMs ?? 0, all, null))]);
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");
   const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
   const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));
@@ -66,7 +73,7 @@ export async function survey(
   const valid = statuses.filter((one) => !statuses.some((other) => overtakes(other, one)));
   const newest = leader ?? valid.toSorted((a, b) => b.configurationIndex - a.configurationIndex)[0];
   const { configuration = null, configurationIndex = toIndex(0) } = newest ?? {};
-  return { found, errors, limit, statuses, leader, configuration, configurationIndex };
+  return { found: new Map(found), errors, limit, statuses, leader, configuration, configurationIndex };
 }
 
 /**
@@ -81,6 +88,14 @@ function overtakes(node: Status, stale: Status): boolean {
   const { id } = stale.identity;
   const isOut = id < configuration.nextId && !isMember(configuration, id);
   return node.lastTerm > stale.lastTerm || (isOut && isCommitted(node));
+}
+
+/** Whether a majority of a node's voters names the same leader as that node. */
+function agreesWith({ leader, configuration: { voters } }: Status, found: Survey["found"]): boolean {
+  const agreeing = voters
+    .map((id) => found.get(id))
+    .filter((it) => typeof it === "object" && it.leader === leader);
+  return leader !== null && agreeing.length > voters.length / 2;
 }
 
 /** Whether a leader and a majority of its voters have answered in one term. A leader alone may have slept through its own removal. */

@@ -2,8 +2,9 @@ import { clusterNameOf, firstSlotOf, groupNameAt } from "../log/slot.ts";
 import type { Cut } from "../log/splits.ts";
 import type { Members } from "../raft/configuration.ts";
 import { type Index, toIndex } from "../raft/types.ts";
-import type { Failure, NodeAddress } from "../transport/protocol.ts";
+import type { Answer, Failure, NodeAddress } from "../transport/protocol.ts";
 import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
+import type { SilentNodes } from "./hedging.ts";
 
 /** The node to send a command to, and how. */
 export interface Target {
@@ -20,7 +21,12 @@ interface Hint {
    * only when they hand a command on to it.
    */
   readonly isDoubtful: boolean;
+  /** The leader's window (see `RecentRequests`), and when it was heard, ms. */
+  readonly window?: { readonly id: string; readonly at: number } | undefined;
 }
+
+/** How long a window is used, ms. An idle leader loses its memory after ten seconds, and a window that it lacks costs a round trip. */
+const windowMs = 5_000;
 
 const noHint: Hint = { leader: null, isDoubtful: false };
 
@@ -46,14 +52,32 @@ export class LeaderHints {
   first(cluster: Cluster, order: () => readonly NodeAddress[]): Target {
     const leader = this.leader(cluster);
     if (leader !== null) return { node: leader, mayHandOn: false };
-    const [node] = this.#silent.forCommand(order());
+    const [node] = this.#silent.last(order());
     if (node === undefined) throw new Error("a cluster has no members");
     return { node, mayHandOn: this.#of(cluster).isDoubtful };
   }
 
+  /** The window of the last known leader, if it probably still has it. */
+  window(cluster: Cluster, now: number): string | null {
+    const { window } = this.#of(cluster);
+    return window !== undefined && now - window.at < windowMs ? window.id : null;
+  }
+
   /** `target` carried out a command. */
-  answered(cluster: Cluster, { node, mayHandOn }: Target): void {
-    this.#hints.set(cluster.name, { leader: mayHandOn ? null : node.id, isDoubtful: false });
+  answered(cluster: Cluster, { node, mayHandOn }: Target, heard: Answer["window"], now: number): void {
+    const before = this.#of(cluster);
+    const leader = heard?.leader ?? (mayHandOn ? null : node.id);
+    const kept = leader === before.leader ? before.window : undefined;
+    this.#hints.set(cluster.name, {
+      leader,
+      isDoubtful: false,
+      window: heard ? { id: heard.id, at: now } : kept,
+    });
+  }
+
+  /** A node has said who leads. */
+  named(cluster: Cluster, leader: number | null): void {
+    this.#hints.set(cluster.name, { leader, isDoubtful: this.#of(cluster).isDoubtful });
   }
 
   /** `target` did not carry out a command. Returns where the command may go next. */
@@ -61,7 +85,7 @@ export class LeaderHints {
     const isLost = failure.reason === "outcome-unknown";
     const isDoubtful = isLost || this.#of(cluster).isDoubtful;
     const named = cluster.members.find((member) => member.id === failure.leader);
-    const isNamed = !isLost && named !== undefined && named.id !== target.node.id;
+    const isNamed = named !== undefined && named.id !== target.node.id;
     if (isNamed && !(isDoubtful && this.#silent.has(named))) {
       this.#hints.set(cluster.name, { leader: named.id, isDoubtful });
       return { node: named, mayHandOn: false };
@@ -72,82 +96,12 @@ export class LeaderHints {
 
   #after(node: NodeAddress, order: readonly NodeAddress[]): NodeAddress {
     const at = order.findIndex(({ id }) => id === node.id);
-    return this.#silent.forCommand([...order.slice(at + 1), ...order.slice(0, at)])[0] ?? node;
+    return this.#silent.last([...order.slice(at + 1), ...order.slice(0, at)])[0] ?? node;
   }
 
   #of(cluster: Cluster): Hint {
     return this.#hints.get(cluster.name) ?? noHint;
   }
-}
-
-/** How long reads leave out a silent node, ms. Then one read finds out whether the node is back. */
-const silentMs = 10_000;
-/** How long all members of a group must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
-const surveyMs = 5_000;
-
-/**
- * Nodes that did not answer when last asked. Other nodes are asked first: a read that asks a lost node loses half of its time,
- * and an append gets an unknown outcome.
- */
-export class SilentNodes {
-  /** When a read may ask each node again. */
-  readonly #askAt = new Map<string, number>();
-  /** Nodes that knew no leader when last asked. One that has missed its removal never finds one. */
-  readonly #leaderless = new Set<string>();
-  /** When the next survey is due, for each group whose members are all silent or know no leader. */
-  readonly #surveyAt = new Map<string, number>();
-
-  /** Notes that a node is asked. While one request tries a silent node again, other requests do not wait for it too. */
-  asked(node: NodeAddress, now: number): void {
-    if (this.has(node)) this.missed(node, now);
-  }
-
-  missed(node: NodeAddress, now: number): void {
-    this.#askAt.set(nameOf(node), now + silentMs);
-  }
-
-  /** `isLeaderless` is null if the answer does not show that. */
-  answered(node: NodeAddress, isLeaderless: boolean | null): void {
-    this.#askAt.delete(nameOf(node));
-    if (isLeaderless === null) return;
-    if (isLeaderless) this.#leaderless.add(nameOf(node));
-    else this.#leaderless.delete(nameOf(node));
-  }
-
-  has(node: NodeAddress): boolean {
-    return this.#askAt.has(nameOf(node));
-  }
-
-  /** Whether to survey a group. True once in `surveyMs`, while all its members are silent or know no leader. */
-  takeSurvey({ name, members }: Cluster, now: number): boolean {
-    if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
-      this.#surveyAt.delete(name);
-      return false;
-    }
-    const at = this.#surveyAt.get(name);
-    if (at !== undefined && now < at) return false;
-    this.#surveyAt.set(name, now + surveyMs);
-    return at !== undefined;
-  }
-
-  /** The nodes for a read: the silent ones last, unless it is time to ask them again. */
-  forRead(nodes: readonly NodeAddress[], now: number): readonly NodeAddress[] {
-    return lastIf(nodes, (node) => now < (this.#askAt.get(nameOf(node)) ?? 0));
-  }
-
-  /** The nodes for a command while no leader is known: the silent ones last, however long they are silent. */
-  forCommand(nodes: readonly NodeAddress[]): readonly NodeAddress[] {
-    return lastIf(nodes, (node) => this.has(node));
-  }
-}
-
-const nameOf = ({ cluster, id }: NodeAddress): string => `${cluster}/${id}`;
-
-function lastIf(
-  nodes: readonly NodeAddress[],
-  isSilent: (node: NodeAddress) => boolean,
-): readonly NodeAddress[] {
-  return [...nodes.filter((node) => !isSilent(node)), ...nodes.filter(isSilent)];
 }
 
 /**

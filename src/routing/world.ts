@@ -7,6 +7,7 @@ import type { AnswerOf } from "../transport/answers.ts";
 import type { Witnessed } from "../transport/calls.ts";
 import type { Carried, NodeAddress, Reply, Request } from "../transport/protocol.ts";
 import type { Status } from "../transport/status.ts";
+import type { SlowCall } from "../transport/time.ts";
 import { type Place, placeOf } from "./regions.ts";
 
 /** What the Worker needs from the world around it. */
@@ -36,6 +37,8 @@ export interface Call {
   readonly carried?: Carried;
   /** The pages that it gets count here. */
   readonly workingSet?: WorkingSet | undefined;
+  /** How long a request for the status waits for the last nodes: see `survey`. Absent: until the deadline. */
+  readonly graceMs?: number;
   /** Set if its command may have happened in another group, before a split. */
   readonly mayHaveHappened?: true;
 }
@@ -68,6 +71,7 @@ export interface AskOptions {
   readonly mayHandOn: boolean;
   /** The configuration whose members the caller knows. If the node knows newer members, its reply names them. */
   readonly knownIndex: Index;
+  readonly slow?: SlowCall | undefined;
 }
 
 /** The nodes of all groups, for the router. Every method throws `TransportError`. */
@@ -82,7 +86,7 @@ export interface Nodes {
   /** What a witness remembers, after it has stored `news`. Null: nothing. */
   witness(address: NodeAddress, news: Witnessed | null): Promise<Witnessed | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
-  socket(address: NodeAddress, opening: string, timeoutMs: number): Promise<Response>;
+  socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;
   /** Local clusters only: the node loses its memory, as if it had crashed. `erase`: all its storage too. */
   abort(address: NodeAddress, erase: boolean): Promise<void>;
 }

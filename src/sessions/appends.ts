@@ -52,14 +52,37 @@ const gatherMs = 1;
  */
 const callBytesMax = 2_097_152;
 
+/** The most calls for one log that are in flight. A leader sends no more messages than that to a peer without an answer. */
+const callsMax = 8;
+
+/** How long appends wait for the answers to earlier calls, ms. Without the wait, a burst would use up all calls with one append each. */
+const pipelineMs = 8;
+
+type Told = Waiting & { readonly answer: AppendAnswer };
+
+/** The appends of a session to one log that have no answer yet. */
+interface Pipeline {
+  readonly log: string;
+  /** The appends that are not sent. */
+  readonly waiting: Waiting[];
+  /** The calls in flight, the oldest first. */
+  readonly calls: {
+    readonly id: string;
+    readonly appends: readonly Waiting[];
+    readonly told: Promise<readonly Told[]>;
+  }[];
+  readonly firstBatches: FirstBatches;
+  /** Called when an append is added. */
+  onAdded: () => void;
+}
+
 /**
- * Keeps the order of a session's appends to each log. Two calls may overtake each other on their way to the leader, so only one
- * call per log is under way at a time. Appends that arrive meanwhile go together in the next call.
+ * Keeps the order of a session's appends to each log. Several calls may be in flight, and may overtake each other. So each names the
+ * one before it, and the leader refuses a call that comes too early. After any failure no new call begins until all are settled.
  */
 export class AppendQueue {
   readonly #node: AskableNode;
-  /** For each log that has a call under way: the appends that wait. */
-  readonly #logs = new Map<string, Waiting[]>();
+  readonly #logs = new Map<string, Pipeline>();
   /**
    * The logs whose appends got `moved`, the oldest first. A fork can bring such a name to this group. Its later appends
    * must not be stored then, because the client still has to send the refused one again. Checksums stand for the names, which may
@@ -77,9 +100,10 @@ export class AppendQueue {
   append(command: AppendCommand): Promise<AppendAnswer> {
     return new Promise((resolve, reject) => {
       const one = { command, at: this.#node.now(), resolve, reject };
-      const waiting = this.#logs.get(command.name);
-      if (waiting === undefined) void this.#work(command.name, [one]);
-      else waiting.push(one);
+      const pipeline = this.#logs.get(command.name);
+      pipeline?.waiting.push(one);
+      if (pipeline !== undefined) pipeline.onAdded();
+      else void this.#work({ log: command.name, waiting: [one], calls: [], firstBatches: new FirstBatches(), onAdded: () => {} });
     });
   }
 
@@ -89,42 +113,83 @@ export class AppendQueue {
   }
 
   /** Sends the waiting appends, until none is left. */
-  async #work(log: string, waiting: Waiting[]): Promise<void> {
-    this.#logs.set(log, waiting);
-    const firstBatches = new FirstBatches();
-    while (waiting.length > 0) {
-      if (this.#together > 1) await this.#node.pause(gatherMs);
-      const appends = firstBatches.flag(waiting.splice(0, fitting(waiting)), this.#node.now());
-      this.#together = appends.length;
-      await this.#ask(log, appends).catch((error: unknown) => {
-        for (const { reject } of appends) reject(error);
-      });
+  async #work(pipeline: Pipeline): Promise<void> {
+    const { log, waiting, calls } = pipeline;
+    this.#logs.set(log, pipeline);
+    while (waiting.length + calls.length > 0) {
+      const [oldest] = calls;
+      if (oldest === undefined && this.#together > 1) await this.#node.pause(gatherMs);
+      const told =
+        oldest === undefined ? null : await Promise.race([oldest.told, this.#nextCallDue(pipeline)]);
+      if (told === null) this.#send(pipeline, pipeline.firstBatches.flag(waiting.splice(0, fitting(waiting))));
+      else if (told.some(({ answer }) => answer.kind === "failure")) await this.#settle(pipeline);
+      else {
+        calls.shift();
+        for (const { resolve, answer } of told) resolve(answer);
+      }
     }
     this.#logs.delete(log);
   }
 
+  /** Resolves when one more call should begin although others are in flight. All calls together are no larger than one may be. */
+  #nextCallDue(pipeline: Pipeline): Promise<null> {
+    const { waiting, calls } = pipeline;
+    const hasRoom = (): boolean => {
+      const all = [...calls.flatMap(({ appends }) => appends), ...waiting];
+      return calls.length < callsMax && fitting(all) === all.length;
+    };
+    return new Promise((resolve) => {
+      pipeline.onAdded = () => {
+        pipeline.onAdded = () => {};
+        const waitedMs = Math.max(0, this.#node.now() - (waiting[0]?.at ?? 0));
+        void this.#node.pause(Math.max(0, pipelineMs - waitedMs)).then(() => hasRoom() && resolve(null));
+      };
+      if (waiting.length > 0) pipeline.onAdded();
+    });
+  }
+
+  /** Sends appends in one call. They happen in their order or not at all. */
+  #send({ log, calls, firstBatches }: Pipeline, appends: readonly Waiting[]): void {
+    const [id, after] = [crypto.randomUUID(), calls.at(-1)?.id];
+    const commands = appends.map(({ command }) => command);
+    const beganAt = appends[0]?.at ?? this.#node.now();
+    const request: AppendsRequest = { kind: "commands", commands, beganAt, id, ...(after && { after }) };
+    const ask = async (): Promise<readonly Told[]> => {
+      try {
+        const asked = this.#refusal(log) ?? (await this.#node.ask(request));
+        const told = appends.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
+        if (told.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
+        return told;
+      } catch (error) {
+        for (const { reject } of appends) reject(error);
+        return [];
+      } finally {
+        firstBatches.answered(commands, this.#node.now());
+      }
+    };
+    this.#together = appends.length;
+    calls.push({ id, appends, told: ask() });
+  }
+
   /**
-   * Sends the appends in one call. They happen in their order or not at all. An append that found no leader is sent again, unless
+   * Waits for all calls, and answers each append once. An append that found no leader or came too early is sent again, unless
    * a later append may have happened. Later appends that the log refused are sent again too, because the missing earlier append
    * may have caused the refusal. An append that failed for another reason, like `busy`, has not happened, and does not hold up the
-   * others. Each append is answered once.
+   * others.
    */
-  async #ask(log: string, appends: readonly Waiting[]): Promise<void> {
+  async #settle(pipeline: Pipeline): Promise<void> {
     const node = this.#node;
-    const beganAt = appends[0]?.at ?? node.now();
     const deadline = node.now() + patienceMs;
-    let left = appends;
-    while (left.length > 0) {
-      const commands = left.map(({ command }) => command);
-      const request: AppendsRequest = { kind: "commands", commands, beganAt };
-      const asked = this.#refusal(log) ?? (await node.ask(request));
-      const told = left.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
-      if (told.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
-      const isLate = node.now() >= deadline || this.#isOver;
-      const again = new Set(isLate ? [] : toSendAgain(told));
-      for (const one of told) if (!again.has(one)) one.resolve(one.answer);
-      left = [...again];
-      if (left.length > 0) await node.pause(retryMs);
+    for (;;) {
+      const told = (await Promise.all(pipeline.calls.splice(0).map((call) => call.told))).flat();
+      const again = node.now() >= deadline || this.#isOver ? [] : toSendAgain(told);
+      const open = new Set(again);
+      for (const one of told) if (!open.has(one)) one.resolve(one.answer);
+      const [first] = again;
+      if (first === undefined) return;
+      if (first.answer.kind !== "failure" || first.answer.reason !== "out-of-order")
+        await node.pause(retryMs);
+      this.#send(pipeline, again);
     }
   }
 

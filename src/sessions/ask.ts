@@ -88,9 +88,9 @@ async function askPatiently<R extends Request>(node: AskableNode, request: R): P
   }
 }
 
-/** Whether no leader was found, so that the command can be sent again. */
+/** Whether no leader has taken the command, and it should be sent again. */
 export function isUndone(answer: Answer): boolean {
-  return answer.kind === "failure" && (answer.reason === "not-leader" || answer.reason === "superseded");
+  return answer.kind === "failure" && ["not-leader", "superseded", "out-of-order"].includes(answer.reason);
 }
 
 /**

@@ -4,9 +4,10 @@ import { type AppEnv, prefixOf } from "../http/env.ts";
 import { nullIfProblem, Problem } from "../http/problem.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import { failureProblem, limitReached } from "../routing/attempts.ts";
+import { HedgedCalls, hedgeMsOf } from "../routing/hedging.ts";
 import type { Bell, FoundPage } from "../routing/page-reader.ts";
 import type { Visit } from "../routing/visit.ts";
-import type { Carried } from "../transport/protocol.ts";
+import type { Carried, NodeAddress } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { positionAt } from "./ask.ts";
 import { encodeOpening, SESSION_PROTOCOL, type SocketOpening } from "./protocol.ts";
@@ -39,15 +40,33 @@ export async function openSocket(
 ): Promise<Response> {
   const cluster = clusterNameOf(group.name);
   const text = encodeOpening({ ...opening, ...call.carried, cluster, prefix: prefixOf(call.env) });
-  let isFull = false;
-  for (const node of api.router.hosts(call, group)) {
-    const leftMs = call.deadline - api.world.now();
-    if (leftMs <= 0) break;
-    const response = await call.nodes.socket(node, text, Math.min(leftMs, attemptMsMax)).catch(nullIfLost);
+  const { router, world } = api;
+  const calls = new HedgedCalls<Response | null>();
+  let [isFull, isOpen] = [false, false];
+  const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
+    const slow = router.silent.watch(node, hedgeMsOf(call.env), 0, () => world.now(), onSlow);
+    const response = await call.nodes.socket(node, text, timeoutMs, slow).catch(nullIfLost);
+    if (response !== null) router.silent.answered(node, null);
+    if (isOpen) {
+      response?.webSocket?.accept();
+      response?.webSocket?.close(1000);
+    }
+    isOpen ||= response?.status === 101;
+    return response;
+  };
+  router.probe(call, group);
+  const hosts = [...router.hosts(call, group)];
+  for (;;) {
+    const leftMs = call.deadline - world.now();
+    const node = leftMs > 0 ? hosts.shift() : undefined;
+    if (node !== undefined) calls.start(node, (onSlow) => open(node, Math.min(leftMs, attemptMsMax), onSlow));
+    if (calls.size === 0 && !calls.hasNews)
+      throw failureProblem(isFull ? "too-many-readers" : "not-leader", cluster);
+    const response = await calls.next();
+    if (response === "slow") continue;
     if (response?.status === 101) return response;
     isFull ||= response?.status === 429;
   }
-  throw failureProblem(isFull ? "too-many-readers" : "not-leader", cluster);
 }
 
 function nullIfLost(error: unknown): null {

@@ -21,6 +21,7 @@ const answerKinds = {
   command: ["outcome"],
   commands: ["outcomes"],
   "read-index": ["read-index"],
+  leader: ["leader"],
   transfer: ["transferring"],
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
@@ -86,6 +87,7 @@ export function answerTo<R extends Request>(request: R, answer: Answer): AnswerO
 
 function fits(request: Request, answer: Answer): boolean {
   if (answer.kind === "failure") return true;
+  if (answer.kind === "provisional") return request.asker !== undefined && fits(request, answer.answer);
   if (!isOneOf(answerKinds[request.kind], answer.kind)) return false;
   if (answer.kind === "outcome") return request.kind !== "command" || isOutcome(request.command, answer);
   if (answer.kind === "result")

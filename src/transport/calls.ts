@@ -138,7 +138,7 @@ async function askOnce<R extends Request>(
     if (!(error instanceof TransportError)) throw error;
     const { refusal, limit } = error;
     if (refusal === null && limit === undefined) throw error;
-    const isRead = request.kind === "query" || request.kind === "read-index";
+    const isRead = request.kind === "query" || request.kind === "read-index" || request.kind === "leader";
     const reason = refusal ?? (isRead ? "account-limit" : "outcome-unknown");
     const answer = { kind: "failure", reason, leader: null, ...(limit && { limit }) } as const;
     return { answer, members: null };
@@ -211,11 +211,12 @@ export async function openSocket(
   address: NodeAddress,
   opening: string,
   timeoutMs: number,
+  after?: After,
 ): Promise<Response> {
   const url = urlOf(`${paths.socket}?${new URLSearchParams({ opening })}`);
   const headers = { Upgrade: "websocket" };
   const { name, stub } = openLink(nodes, address);
-  return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }));
+  return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), after);
 }
 
 /** Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its storage too. */

@@ -76,6 +76,7 @@ const layouts: Layouts = {
   InstallSnapshotResponse: { prevIndex: index, commitIndex: index },
   Removed: {},
   Faulty: { fault },
+  LeaderDurable: { index },
 };
 
 const types = Object.keys(layouts) as Message["type"][];

@@ -6,6 +6,7 @@ import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "
 import type { Document } from "../log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../raft/configuration.ts";
 import type { ChangeRefusal, MembersChange } from "../raft/membership.ts";
+import type { LeaderDurable } from "../raft/messages.ts";
 import type { Asker } from "../raft/state.ts";
 import type { Entry, Index, NodeId } from "../raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
@@ -27,10 +28,15 @@ export type Request = Carried &
     | CommandRequest
     | CommandsRequest
     /**
-     * Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). `asker` is the follower
-     * that asks, with its term. It is absent if the request only wakes the leader.
+     * Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). It has no `asker` if it
+     * only wakes the leader. `mayWrite`: see `Raft.writeForReads`.
      */
-    | { readonly kind: "read-index"; readonly asker?: Asker }
+    | { readonly kind: "read-index"; readonly mayWrite?: true }
+    /**
+     * Asks a node who leads. If that leader is among the `suspects`, a follower pings it first. The ping is such a request too, and
+     * makes the leader send heartbeats. Otherwise the request wakes nobody.
+     */
+    | { readonly kind: "leader" }
     | TransferRequest
     | MembersRequest
     | SplitRequest
@@ -54,6 +60,10 @@ export interface Carried {
    * create a log may name any slot of a group, to look for its log there.
    */
   readonly slot?: number;
+  /** The members that have left the sender without an answer. */
+  readonly suspects?: readonly NodeId[];
+  /** The follower that has forwarded the request, with its term. It can take a `ProvisionalAnswer`. */
+  readonly asker?: Asker;
 }
 
 /** A request that the leader refuses if something newer has happened since it began. */
@@ -66,6 +76,10 @@ interface Dated {
 export interface CommandRequest<C extends Command = Command> extends Dated {
   readonly kind: "command";
   readonly command: C;
+  /** Set if the caller may send this append twice. The copies have the same id, and get the same answer: see `RecentRequests`. */
+  readonly id?: string;
+  /** Only the instance of the leader that has this window may carry the command out. */
+  readonly window?: string;
   /** The member nearest to the client; absent if that is not known. */
   readonly near?: NodeId;
 }
@@ -78,6 +92,10 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   readonly kind: "commands";
   /** At least one. */
   readonly commands: readonly C[];
+  /** Set by a session, so that its next call can name this one. */
+  readonly id?: string;
+  /** The call whose appends must be in the leader's log already. Otherwise this one fails as `out-of-order`. */
+  readonly after?: string;
   readonly near?: NodeId;
 }
 
@@ -250,6 +268,16 @@ interface Mapped {
   readonly cuts?: readonly Cut[];
   /** Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
   readonly voters?: Origin["members"];
+  /** Only for a command with an `id`: the leader, and the window that the caller's next commands can name. */
+  readonly window?: { readonly leader: NodeId; readonly id: string };
+}
+
+/** The leader's answer to a follower, before the commit. `answer` holds once the entry at `index` is committed with the leader's term. */
+export interface ProvisionalAnswer {
+  readonly kind: "provisional";
+  readonly index: Index;
+  readonly answer: Answer;
+  readonly durable: LeaderDurable;
 }
 
 export type Answer = Mapped &
@@ -257,6 +285,8 @@ export type Answer = Mapped &
     | OutcomeAnswer
     | OutcomesAnswer
     | { readonly kind: "read-index"; readonly index: Index }
+    | { readonly kind: "leader"; readonly leader: NodeId }
+    | ProvisionalAnswer
     /** The leader has begun to hand over, or is the target itself. The status shows the result. */
     | { readonly kind: "transferring" }
     | MembersAnswer
@@ -518,6 +548,10 @@ export const failureReasons = [
   "archive-unavailable",
   /** The caller must say when the request began, on this node's clock: the log has changed within the last minute. */
   "undated",
+  /** The command names a window that this leader does not have. */
+  "unknown-window",
+  /** The call of a session that should precede this one is not in the leader's log. */
+  "out-of-order",
   /** The proposal may be committed, now or later. */
   "outcome-unknown",
   /** The node is not a member, so it can't become the leader. */

@@ -110,6 +110,36 @@ export class Clock {
 /** The default of the variable `ELECTION_TIMEOUT_MS`. The Worker's waits depend on it too. */
 export const ELECTION_TIMEOUT_MS = "2000";
 
+/** Whether nodes are far from each other. On a local cluster they are not, unless it simulates regions. */
+export const isDistant = ({
+  LOCAL,
+  DISTANT,
+}: {
+  readonly LOCAL?: string;
+  readonly DISTANT?: string;
+}): boolean => LOCAL !== "on" || DISTANT === "on";
+
+/** Tells a caller that its call is slow. */
+export interface SlowCall {
+  readonly afterMs: number;
+  /** Called after `afterMs`. Returns when to call it again, ms from now. */
+  readonly notify: () => number;
+}
+
+/** An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a time, because timers are dear. */
+export function noticing({ afterMs, notify }: SlowCall, after: After = byTimer): After {
+  return (ms, run) => {
+    const arm = (nextMs: number, leftMs: number): (() => void) =>
+      nextMs >= leftMs
+        ? after(leftMs, run)
+        : after(nextMs, () => {
+            cancel = arm(notify(), leftMs - nextMs);
+          });
+    let cancel = arm(afterMs, ms);
+    return () => cancel();
+  };
+}
+
 /** What one call shows of its node's clock, ms since the epoch. */
 interface Exchange {
   /** On our clock. */

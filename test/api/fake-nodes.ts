@@ -77,6 +77,8 @@ export class FakeNodes implements Nodes {
   /** Leaders refuse to hand over. */
   refusesTransfers = false;
   readonly asked: Ask[] = [];
+  /** The questions who leads. They are not among `asked`, and take none of the `faults`. */
+  readonly probed: Ask[] = [];
   /** All sockets that nodes took. */
   readonly sockets: Opened[] = [];
   /** Nodes ("main/2") that take no socket, and the status that says so. */
@@ -100,8 +102,9 @@ export class FakeNodes implements Nodes {
     options: AskOptions,
   ): Promise<Reply<AnswerOf<R>>> {
     this.#reach(address);
-    this.asked.push({ group: address.cluster, node: address.id, request, options });
-    const fault = this.faults.get(nameOf(address))?.shift();
+    const isProbe = request.kind === "leader";
+    (isProbe ? this.probed : this.asked).push({ group: address.cluster, node: address.id, request, options });
+    const fault = isProbe ? undefined : this.faults.get(nameOf(address))?.shift();
     if (fault === "lost-before") throw new TransportError("lost");
     const leader = this.leaders.get(address.cluster) ?? null;
     const failed = fault !== undefined && fault !== "lost-after";
@@ -216,6 +219,7 @@ export class FakeNodes implements Nodes {
     if (request.kind === "query" && request.consistency === "local") return this.#query(address, request);
     if (leader === null) return failure("not-leader", null);
     if (request.kind === "query") return this.#query(address, request);
+    if (request.kind === "leader") return { kind: "leader", leader };
     if (leader !== address.id && !options.mayHandOn) return failure("not-leader", leader);
     if (this.down.has(`${address.cluster}/${leader}`)) return failure("outcome-unknown", leader);
     if (request.kind === "read-index") return { kind: "read-index", index: toIndex(0) };

@@ -14,6 +14,10 @@ export interface Bounds {
   readonly duplicates: number;
   /** Times that a leader has been idle for long: it gives up on the peers that are silent, or else begins to fall asleep. */
   readonly rests: number;
+  /** Times that a leader lets its followers count its copy. */
+  readonly delegations: number;
+  /** Reads for which the leader appends a no-op at once. */
+  readonly writingReads: number;
 }
 
 /** The bounds that a history uses up, in the order in which a state lists them. */
@@ -25,6 +29,8 @@ export const budgets = [
   "crashes",
   "duplicates",
   "rests",
+  "delegations",
+  "writingReads",
 ] as const;
 export type Budget = (typeof budgets)[number];
 

@@ -45,7 +45,7 @@ export function parseCommand(): Command {
     options: {
       start: text,
       ...{ nodes: text, terms: text, timeouts: text, heartbeats: text, proposals: text, reads: text },
-      ...{ crashes: text, duplicates: text, rests: text },
+      ...{ crashes: text, duplicates: text, rests: text, delegations: text, writingReads: text },
       depth: { ...text, default: "1000" },
       states: text,
       mutants: { type: "boolean", default: false },
@@ -66,7 +66,16 @@ export function parseCommand(): Command {
 
 const least: Bounds = {
   ...{ nodes: 3, terms: 2, timeouts: 2 },
-  ...{ heartbeats: 0, proposals: 0, reads: 0, crashes: 0, duplicates: 0, rests: 0 },
+  ...{
+    heartbeats: 0,
+    proposals: 0,
+    reads: 0,
+    crashes: 0,
+    duplicates: 0,
+    rests: 0,
+    delegations: 0,
+    writingReads: 0,
+  },
 };
 
 function ownScenario(start: string, given: Partial<Bounds>): Scenario {

@@ -8,7 +8,17 @@ import { startOf } from "./start.ts";
 import { renumbered, textOf } from "./text.ts";
 import { Visited } from "./visited.ts";
 
-const none = { nodes: 3, heartbeats: 0, proposals: 0, reads: 0, crashes: 0, duplicates: 0, rests: 0 };
+const none = {
+  nodes: 3,
+  heartbeats: 0,
+  proposals: 0,
+  reads: 0,
+  crashes: 0,
+  duplicates: 0,
+  rests: 0,
+  delegations: 0,
+  writingReads: 0,
+};
 const unlimited = { depth: 1_000, states: 1_000_000 };
 
 describe("no order of events breaks an invariant", () => {

@@ -32,6 +32,8 @@ export const localKinds = [
   "read",
   "crash",
   "rest",
+  "delegation",
+  "writing read",
 ] as const;
 export type LocalKind = (typeof localKinds)[number];
 
@@ -66,11 +68,19 @@ export function apply(node: NodeState, input: Input): Applied {
         raft.wake(atOnce);
         raft.read(toIndex(0));
       });
+    case "writing read":
+      return run(node, atOnce, (raft) => {
+        raft.wake(atOnce);
+        raft.read(toIndex(0), null, true);
+        raft.writeForReads();
+      });
+    case "delegation":
+      return delegate(node);
     case "heartbeat":
       return run(node, heartbeatDue, (raft) => raft.tick(heartbeatDue));
     case "election timeout":
       return run(node, electionDue, (raft) => {
-        // Somebody needed a leader.
+        // Somebody needed a leader. A suspicion has the same effect as the timeout.
         raft.wake(atOnce);
         raft.tick(electionDue);
       });
@@ -93,6 +103,17 @@ export function applyDurably(node: NodeState, input: Input): Applied {
     applied = { node: synced.node, out: both(applied.out, synced.out) };
   }
   return applied;
+}
+
+/** The messages leave at once, even during a write: the rule must not depend on the output gate. */
+function delegate(node: NodeState): Applied {
+  const messages: Message[] = [];
+  const applied = run(node, atOnce, (raft) => {
+    messages.push(
+      ...node.core.configuration.voters.flatMap((id) => raft.delegateCommit(id, toIndex(0)) ?? []),
+    );
+  });
+  return { ...applied, out: both(applied.out, { messages, reads: [] }) };
 }
 
 /** Peers that have not answered recently were not heard for a very long time. */
@@ -119,7 +140,7 @@ function run(node: NodeState, now: number, act: (raft: Raft) => void, maySleep =
   Object.assign(raft.state, structuredClone(node.core));
   act(raft);
   const { writes, ...out } = disk.endCycle(raft, now, maySleep);
-  const isWriting = node.isWriting || writes.length > 0;
+  const isWriting = node.isWriting || writes.length > 0 || raft.awaitsOwnCopy;
   const after = { core: coreOf(raft, now), written: disk.written, durable: node.durable, isWriting };
   if (!isWriting) return { node: { ...after, held: nothing }, out };
   // What is sent after an unfinished write waits for it.

@@ -8,7 +8,17 @@ export interface Scenario {
   readonly bounds: Bounds;
 }
 
-const none = { nodes: 3, heartbeats: 0, proposals: 0, reads: 0, crashes: 0, duplicates: 0, rests: 0 };
+const none = {
+  nodes: 3,
+  heartbeats: 0,
+  proposals: 0,
+  reads: 0,
+  crashes: 0,
+  duplicates: 0,
+  rests: 0,
+  delegations: 0,
+  writingReads: 0,
+};
 
 /**
  * Each one goes far in one direction, because all directions together have too many states. The smallest come
@@ -79,6 +89,21 @@ export const scenarios: readonly Scenario[] = [
     name: "a read and an election while a member is absent",
     start: "asleep-without-one",
     bounds: { ...none, terms: 2, timeouts: 1, reads: 1 },
+  },
+  {
+    name: "a follower that commits, and a crash",
+    start: "asleep",
+    bounds: { ...none, terms: 1, timeouts: 0, proposals: 2, delegations: 1, crashes: 1 },
+  },
+  {
+    name: "a follower that commits, and a read",
+    start: "asleep",
+    bounds: { ...none, terms: 1, timeouts: 0, proposals: 1, delegations: 1, reads: 1 },
+  },
+  {
+    name: "a read that writes and a follower that commits, while another leader is elected",
+    start: "asleep",
+    bounds: { ...none, terms: 2, timeouts: 1, writingReads: 1, delegations: 1 },
   },
   {
     name: "after figure 7",

@@ -28,6 +28,8 @@ const atLeader: readonly [LocalKind, Budget | null][] = [
   ["heartbeat", "heartbeats"],
   ["read", "reads"],
   ["rest", "rests"],
+  ["delegation", "delegations"],
+  ["writing read", "writingReads"],
 ];
 
 /** All events that may happen in a state, and the states that follow. */

@@ -34,7 +34,7 @@ test("the Worker reads these variables and no others, but for the switch of a lo
     ...namesIn(read("src/node/options.ts"), /^ {2}([A-Z_]+)[:,]/gm),
     ...namesIn(read("src/http/auth/asks-for-token.ts"), /"([A-Z_]+)"/g),
   ];
-  expect(new Set(declarations)).toEqual(new Set([...variableNames, "LOCAL"]));
+  expect(new Set(declarations)).toEqual(new Set([...variableNames, "LOCAL", "DISTANT"]));
 });
 
 test("without variables, a node behaves as the reference says", () => {

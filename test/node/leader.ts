@@ -14,6 +14,8 @@ import { answersOf, FakeHost } from "./fake-host.ts";
 const plainOptions: NodeOptions = {
   electionTimeoutMs: 1_000,
   heartbeatMs: 100,
+  pingMs: 500,
+  writesForReads: false,
   checkQuorum: true,
   sleepAfterMs: 0,
   inflightMax: 4,

@@ -114,7 +114,11 @@ describe("a command that enters at a follower", () => {
     follower.hear(heartbeat);
     expect(follower.node.status()?.leader).toBe(2);
     follower.ask({ ...create, ...near } as Request);
-    expect(follower.host.forwarded).toEqual([{ ...create, ...expected }]);
+    expect(follower.host.forwarded[0]).toEqual({
+      ...create,
+      ...expected,
+      asker: { id: 1, term: heartbeat.term },
+    });
   });
 });
 

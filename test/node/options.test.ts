@@ -106,3 +106,12 @@ describe("the plan", () => {
     expect(() => optionsFrom({ PLAN })).toThrow('PLAN must be "free" or "paid"');
   });
 });
+
+it.each([
+  [{ PLAN: "paid" }, true],
+  [{ PLAN: "free" }, false],
+  [{ PLAN: "paid", LOCAL: "on" }, false],
+  [{ PLAN: "paid", LOCAL: "on", DISTANT: "on" }, true],
+])("reads write only where that saves time, and can't use up the rows of a day: %o", (vars, writes) => {
+  expect(optionsFrom(vars).writesForReads).toBe(writes);
+});

@@ -71,6 +71,7 @@ test.each<readonly [string, Request]>([
   ["a transfer", { kind: "transfer", to: 3 }],
 ])("%s wakes it, and it waits for its leader like a node that is awake", (_, request) => {
   const { host, node } = sleeper();
+  host.forward = () => {};
   ask(node, request);
   expect(node.status()).toMatchObject({ asleep: false, leader: 1 });
   expect(host.storage.load()?.sleepMark).toBeNull();
@@ -87,6 +88,7 @@ test("a node that was woken sets its alarm only if it is still awake after a hea
 
 test("a node that sleeps again by then sets no alarm, and has no timer that keeps its object awake", () => {
   const { host, node } = sleeper();
+  host.forward = (_to, _request, _ms, answer) => answer({ kind: "failure", reason: "busy", leader: 1 });
   ask(node, { kind: "command", command: createCommand("b") });
   expect(host.pending).toBe(1);
   const rest = { configurationIndex: toIndex(0), prevIndex: toIndex(2), prevTerm: 1 };
@@ -123,6 +125,7 @@ test("a lone append takes two messages to each follower, two rows at each node, 
 
 test("what it does is counted", () => {
   const { host, node } = sleeper();
+  host.forward = (_to, _request, _ms, answer) => answer({ kind: "failure", reason: "busy", leader: 1 });
   ask(node, { kind: "command", command: createCommand("b") });
   expect(node.status()?.counters).toEqual({ alarms: 0, calls: 1, rows: 1 });
   host.pass(2_000);

@@ -126,7 +126,7 @@ describe("late completions", () => {
     for (const from of [2, 3]) node.step(between(from, 1).in(3).preVoteResponse(true));
     for (const from of [2, 3]) node.step(between(from, 1).in(3).requestVoteResponse(true));
     expect(node.terms).toEqual([1, 2, 3]);
-    expect(late).toEqual({ term: 1, lastIndex: 3 });
+    expect(late).toEqual({ term: 1, lastIndex: 3, lastTerm: 1 });
     node.reportDurable(late);
     expect(node.leadership.durableIndex).toBe(0);
     node.step(between(2, 1).in(3).accepted(3));

@@ -151,3 +151,13 @@ describe("no mix of terms and logs blocks elections for ever", () => {
     converges(cluster);
   });
 });
+
+test("a leader that restarts campaigns at once, and its followers don't wait for it to fall silent", () => {
+  const cluster = new Cluster({ size: 3 });
+  const leader = cluster.elect(1);
+  leader.crash();
+  leader.restart();
+  leader.wake();
+  cluster.run();
+  expect([leader.role, leader.state.currentTerm]).toEqual(["leader", 2]);
+});

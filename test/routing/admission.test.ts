@@ -61,6 +61,7 @@ test.each([
   ["logs-limit", problem(403, "quota-exceeded")],
 ] as const)("a leader's %s is the answer at once", async (reason, expected) => {
   const api = await withLog();
+  await api.append("a", record);
   const ask = vi
     .spyOn(api.nodes, "ask")
     .mockResolvedValue({ answer: { kind: "failure", reason, leader: 1 }, members: null });

@@ -14,6 +14,7 @@ const change = (body: unknown) =>
   api.send("POST", "/v1/cluster/members", { body: JSON.stringify(body), headers });
 const replaceAll = (...ids: number[]) => change({ add: inRegions("oc", "me", "afr"), remove: ids });
 const asked = () => api.nodes.asked.map(({ node }) => node);
+const probed = () => api.nodes.probed.map(({ node }) => node);
 const ids = ({ json }: { json: { members: { id: number }[] } }) => json.members.map(({ id }) => id);
 
 describe("once all members were replaced", () => {
@@ -33,8 +34,9 @@ describe("once all members were replaced", () => {
   test("an isolate that knows only the first ones finds them, and makes no client wait", async () => {
     api = api.sibling();
     api.nodes.asked.length = 0;
+    api.nodes.probed.length = 0;
     expect(await api.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });
-    expect(asked()).toEqual([1, 7]);
+    expect([probed(), asked()]).toEqual([[1, 7], [7]]);
     expect(api.slept).toEqual([]);
     const reader = api.sibling();
     const near = { latitude: "-34", longitude: "151" };
@@ -56,7 +58,7 @@ describe("once all members were replaced", () => {
     const init = { body: "x", headers: { "Content-Type": "text/plain" }, cf };
     expect(await api.send("POST", "/v1/logs/a/records", init)).toMatchObject({ status: 200 });
     const near = api.nodes.asked.map(({ request }) => (request.kind === "command" ? request.near : null));
-    expect(near).toEqual([1, 7]);
+    expect(near).toEqual([7]);
   });
 
   test("no replica that was removed is read from", async () => {
@@ -122,9 +124,9 @@ describe("a member that was not told of the last change", () => {
     await replaceAll(7, 8, 9);
     absent();
     const stranger = api.sibling();
-    stranger.nodes.asked.length = 0;
+    stranger.nodes.probed.length = 0;
     expect(await stranger.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });
-    expect(asked()).toEqual([1, 4, 7, 10]);
+    expect(probed()).toEqual([1, 4, 7, 10]);
     expect(ids(await api.sibling().send("GET", "/v1/cluster"))).toEqual([10, 11, 12]);
   });
 });

@@ -29,6 +29,7 @@ class WaitingNodes extends FakeNodes {
 
   override async ask<R extends NodeRequest>(to: NodeAddress, request: R, options: AskOptions) {
     const asked: NodeRequest = request;
+    if (asked.kind === "leader") return super.ask(to, request, options);
     if (asked.kind !== "query") {
       const reply = await super.ask(to, request, options);
       this.#replies.clear();

@@ -167,7 +167,8 @@ test("while all members are silent, requests ask the witness once in five second
   for (const id of [1, 2, 3]) nodes.down.add(`main/${id}`);
   const witness = vi.spyOn(nodes, "witness");
   const until = nodes.world.now() + 12_000;
-  for (; nodes.world.now() < until; nodes.fleet.pass(100)) await api.appendRecords(low, { data: "b" });
+  for (; nodes.world.now() < until; nodes.fleet.pass(100))
+    await api.append(low, '{"records":[{"data":"b"}]}', {}, "?timeout_ms=100");
   expect(witness).toHaveBeenCalledTimes(2);
 });
 

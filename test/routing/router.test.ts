@@ -8,6 +8,8 @@ const body = '{"records":[{"data":"x"}]}';
 let api: Harness;
 beforeEach(async () => {
   api = await withLog();
+  // The first request was forwarded, so only this one shows who leads.
+  await api.send("PUT", "/v1/logs/a");
   api.nodes.asked.length = 0;
 });
 
@@ -86,9 +88,11 @@ describe("an append goes", () => {
     expect(await api.append("a", body)).toMatchObject(problem(503, "outcome-unknown"));
     api.nodes.asked.length = 0;
     await api.append("a", body);
+    expect(api.nodes.probed).toMatchObject([{ node: 2, request: { suspects: [1] } }]);
+    api.now += 1_000;
     await api.append("a", body);
     await api.append("a", body);
-    expect(route()).toEqual(["2", "direct 2", "direct 1", "direct 1"]);
+    expect(route()).toEqual(["2", "direct 1", "direct 1"]);
   });
 
   test("to the lost node only once, while the others serve", async () => {
@@ -100,13 +104,12 @@ describe("an append goes", () => {
     expect(await tail()).toBe(4);
   });
 
-  test("to two lost nodes only once, while the others serve", async () => {
+  test("to no lost node from an isolate that knows no leader", async () => {
     const five = new Harness({ LOCAL: "on", REGIONS: "wnam,enam,weur,eeur,apac" });
     await five.send("PUT", "/v1/logs/a");
     const isolate = five.sibling();
     five.nodes.leaders.set("main", 4);
     for (const node of [1, 2]) five.nodes.down.add(`main/${node}`);
-    expect(await isolate.append("a", body)).toMatchObject(problem(503, "outcome-unknown"));
     for (let count = 1; count <= 3; count += 1)
       expect(await isolate.append("a", body)).toMatchObject({ status: 200 });
   });
@@ -240,7 +243,12 @@ describe("an append says near which member it entered", () => {
       cf,
     });
     const [asked] = api.nodes.asked;
-    expect(asked?.request).toEqual({ kind: "command", beganAt: 0, command: expect.anything(), ...near });
+    expect({ ...asked?.request, id: undefined }).toEqual({
+      kind: "command",
+      beganAt: 0,
+      command: expect.anything(),
+      ...near,
+    });
   });
 });
 
@@ -288,26 +296,15 @@ describe("a read goes", () => {
     },
   );
 
-  test("to a node that does not answer only now and then", async () => {
+  test("to a node that did not answer only after a probe, for which no read waits", async () => {
     api.nodes.down.add("main/1");
     for (let count = 1; count <= 3; count += 1) expect(await api.read("a")).toMatchObject({ status: 200 });
-    expect(route()).toEqual(["2", "2", "2"]);
     api.nodes.down.clear();
-    api.now += 10_000;
+    api.now += 1_000;
+    await Promise.all([api.read("a"), api.read("a")]);
+    expect(api.nodes.probed).toMatchObject([{ node: 1 }]);
     await api.read("a");
-    expect(route()).toEqual(["2", "2", "2", "1"]);
-  });
-
-  test("to a node that may be back one at a time, until it answers", async () => {
-    api.nodes.down.add("main/1");
-    await api.read("a");
-    api.nodes.down.clear();
-    api.now += 10_000;
-    api.nodes.asked.length = 0;
-    await Promise.all([api.read("a"), api.read("a"), api.read("a")]);
-    expect(route()).toEqual(["1", "2", "2"]);
-    await api.read("a");
-    expect(route()[3]).toBe("1");
+    expect(route()).toEqual(["2", "2", "2", "2", "2", "1"]);
   });
 
   test("nowhere once all copies are damaged", async () => {

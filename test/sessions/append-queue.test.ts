@@ -34,10 +34,12 @@ class SlowNode implements AskableNode {
   /** The numbers of records of the appends that each request asks for. */
   readonly asked: number[][] = [];
   readonly beganAt: CommandsRequest["beganAt"][] = [];
+  readonly requests: CommandsRequest[] = [];
   readonly #open: PromiseWithResolvers<Answer>[] = [];
 
   ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
     if (request.kind !== "commands") throw new Error(`asked for ${request.kind}`);
+    this.requests.push(request);
     this.beganAt.push(request.beganAt);
     this.asked.push(request.commands.map((command) => (command.kind === "append" ? command.count : 0)));
     const answer = Promise.withResolvers<Answer>();
@@ -270,5 +272,50 @@ describe("the appends to one log", () => {
     await failed;
     append(3);
     expect(node.asked).toEqual([[1], [2], [3]]);
+  });
+});
+
+describe("while the leader is far away", () => {
+  async function threeCalls(): Promise<void> {
+    for (const count of [1, 2, 3]) {
+      append(count);
+      await node.pass(10);
+    }
+    expect(node.asked).toEqual([[1], [2], [3]]);
+  }
+
+  test("calls don't wait for each other, and each names the one before it", async () => {
+    await threeCalls();
+    const [first, second] = node.requests;
+    expect(node.requests.map(({ after }) => after)).toEqual([undefined, first?.id, second?.id]);
+  });
+
+  test("at most eight calls are in flight", async () => {
+    for (let count = 1; count <= 10; count += 1) {
+      append(count);
+      await node.pass(10);
+    }
+    expect(node.asked).toHaveLength(8);
+    await node.answer(done(1));
+    await node.pass(1);
+    expect(node.asked.slice(8)).toEqual([[9, 10]]);
+  });
+
+  test("calls that came too early are sent again together, before any new append", async () => {
+    await threeCalls();
+    await node.answer(done(1));
+    await node.fail(fails("out-of-order"));
+    append(4);
+    await node.pass(10);
+    await node.fail(fails("out-of-order"));
+    expect(node.asked.slice(3)).toEqual([[2, 3]]);
+    expect(node.requests.at(-1)?.after).toBeUndefined();
+  });
+
+  test("no call is sent again if a later one may have happened", async () => {
+    await threeCalls();
+    for (const answer of [undone, undone, unknown]) await node.fail(answer);
+    await node.pass(100);
+    expect([node.asked.length, answered.length]).toEqual([3, 3]);
   });
 });

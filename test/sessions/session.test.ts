@@ -662,7 +662,8 @@ describe("a request in the trace of its socket", () => {
 
   test("has a line that says what came of it, also after the object has lost its memory", async () => {
     open({ traceparent });
-    await say(append(7), append(8, { log: "none" }), tail(1));
+    await say(append(7), append(8, { log: "none" }));
+    await say(tail(1));
     const { saved } = wire;
     const duration_ms = expect.any(Number);
     expect(place.logged).toEqual([

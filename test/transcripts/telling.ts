@@ -52,6 +52,8 @@ function detailsOf(message: Message): string {
       return `, after ${message.prevIndex} up to ${message.lastIndex} of term ${message.lastTerm}, rows ${tellRows(message.entries, message.prevIndex, message.lastIndex)}, of a snapshot to ${message.snapshotIndex}`;
     case "InstallSnapshotResponse":
       return `: after ${message.prevIndex}; commit ${message.commitIndex}`;
+    case "LeaderDurable":
+      return `index=${message.index}`;
     case "TimeoutNow":
       return `, logs end at ${message.lastIndex}`;
     case "Faulty":

@@ -4,6 +4,7 @@ import * as z from "../../http/zod.ts";
 import { groupIdOf } from "../../log/slot.ts";
 import { partOf } from "../../raft/configuration.ts";
 import { json, queryWith, route } from "../../routing/api-route.ts";
+import { hedgeMsOf } from "../../routing/hedging.ts";
 import { deliverersOf, jurisdictionOf } from "../../routing/jurisdiction.ts";
 import { membersFound, type Survey } from "../../routing/survey.ts";
 import { leftMs, type Visit } from "../../routing/visit.ts";
@@ -25,11 +26,14 @@ type StatusOutput = z.infer<typeof statusOutput>;
  * Asks all members of the group with this id, or else of all groups. Throws the problems `group-not-found` and
  * `cluster-not-found`.
  */
-async function statusOf(at: Visit, id: string | undefined): Promise<StatusOutput> {
+async function statusOf(given: Visit, id: string | undefined): Promise<StatusOutput> {
+  // An operator asks most often while a region hangs.
+  const graceMs = 1.5 * hedgeMsOf(given.call.env);
+  const at = { ...given, call: { ...given.call, graceMs } };
   const { api, call, cluster } = at;
   const [surveyed, delays] = await Promise.all([
     id === undefined ? surveyGroups(at) : surveyOnly(at, id),
-    delaysIn(deliverersOf(call.env), cluster, Math.min(subscriptionsMsMax, leftMs(at))),
+    delaysIn(deliverersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(at))),
   ]);
   const [shown] = surveyed;
   const { statuses, leader } = shown.seen;

@@ -16,6 +16,7 @@ import type { SalvagePartRequest, SalvageRequest } from "../../transport/salvage
 import type { Notifier } from "../chores/notifier.ts";
 import type { Placement } from "../chores/placement.ts";
 import type { StorageLimit } from "../chores/storage-limit.ts";
+import type { FailureDetector } from "../failure-detector.ts";
 import type { Growth } from "../groups/growth.ts";
 import type { Splitter } from "../groups/splitter.ts";
 import type { NodeParts } from "../host.ts";
@@ -23,7 +24,8 @@ import type { NodeCounters } from "../measures.ts";
 import type { RecentLogs } from "../reading/recent.ts";
 import type { Replica } from "../reading/replica.ts";
 import type { Quotas } from "./quotas.ts";
-import type { Ticket, Waiting } from "./waiting.ts";
+import type { RecentRequests } from "./recent-requests.ts";
+import type { Expected, Ticket, Waiting } from "./waiting.ts";
 
 /** A request on its way through this node. */
 export interface RequestContext {
@@ -65,6 +67,10 @@ export interface MemberParts extends NodeParts {
   readonly splitter: Splitter;
   readonly growth: Growth;
   readonly counters: NodeCounters;
+  readonly detector: FailureDetector;
+  readonly recent: RecentRequests;
+  /** See `NodeOptions`. */
+  readonly writesForReads: boolean;
   /** The logs as of the leader's last entry, committed or not. */
   readonly logs: RecentLogs;
   /** The appends of the current cycle that are not decided yet. */
@@ -101,7 +107,7 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
 }
 
 /** Requests that only the leader can serve. */
-export type LeaderRequest = Exclude<MemberRequest, QueryRequest>;
+export type LeaderRequest = Exclude<MemberRequest, QueryRequest | { readonly kind: "leader" }>;
 
 /** Requests for a node that takes part in its group. */
 export type MemberRequest = Exclude<
@@ -126,19 +132,34 @@ export function handOn(
   context: RequestContext,
   ticket: Pick<Ticket, "answer">,
 ): void {
-  const { leader, id } = parts.raft.state;
-  if (!context.mayHandOn || leader === null || leader === id) {
+  const { raft, detector } = parts;
+  const { leader, id, currentTerm: term } = raft.state;
+  if (!context.mayHandOn || leader === null || leader === id || detector.isLeaderLost) {
     ticket.answer(failure(parts, "not-leader"));
     return;
   }
+  const lost = (): Failure => failure(parts, ifLost[request.kind]);
+  const endWatch = detector.watch(() => context.ticket.answer(lost()));
+  const give = (answer: Answer): void => {
+    endWatch();
+    ticket.answer(answer);
+  };
+  context.ticket.ifLate = lost;
+  context.ticket.atEnd(endWatch);
   const commands = request.kind === "command" || request.kind === "commands";
-  const lost = ifLost[request.kind];
-  context.ticket.ifLate = () => failure(parts, lost);
-  const entered = commands ? { ...request, near: request.near ?? id } : request;
+  const entered = commands ? { ...request, near: request.near ?? id, asker: { id, term } } : request;
   parts.counters.calls += 1;
   parts.host.forward(leader, entered, context.timeoutMs, (answer) => {
-    if (answer === null) parts.counters.lost(leader);
-    ticket.answer(answer ?? failure(parts, lost));
+    if (answer === null) {
+      parts.counters.lost(leader);
+      parts.enter(() => detector.ping());
+    }
+    if (answer?.kind !== "provisional") return give(answer ?? lost());
+    parts.enter(() => {
+      raft.step(answer.durable, parts.now());
+      parts.write();
+      context.ticket.atEnd(afterCommit(parts, { ...answer, term: answer.durable.term }, give, lost));
+    });
   });
 }
 
@@ -150,19 +171,32 @@ export function awaitEntry(
   answer: Answer,
   ticket: Ticket,
 ): void {
+  const expected = { index, term, answer };
   ticket.ifLate = () => failure(parts, "outcome-unknown");
+  ticket.ifCommitted = () => expected;
+  ticket.atEnd(afterCommit(parts, expected, (given) => ticket.answer(given), ticket.ifLate));
+}
+
+/** Returns a function that cancels the wait. `unknown` makes the answer if the log does not show what has happened. */
+function afterCommit(
+  parts: MemberParts,
+  { index, term, answer }: Expected,
+  give: (answer: Answer) => void,
+  unknown: () => Answer,
+): () => void {
   const run = (): void => {
     // Null: the entry's term is not known any more.
     const isCommitted = parts.raft.isOfTerm(index, term);
-    if (isCommitted === null) ticket.answer(failure(parts, "outcome-unknown"));
-    else ticket.answer(isCommitted ? answer : failure(parts, "superseded"));
+    // Of several commands, the first ones may be committed without the last one.
+    if (isCommitted === null || (!isCommitted && answer.kind === "outcomes")) give(unknown());
+    else give(isCommitted ? answer : failure(parts, "superseded"));
   };
-  ticket.atEnd(parts.waiting.entries.add({ index, run }));
+  return parts.waiting.entries.add({ index, run });
 }
 
 /**
- * Runs `then` once the log up to `atLeast` is committed, and a majority has confirmed that this node leads. `asker`: see
- * `Raft.read`.
+ * Runs `then` once the log up to `atLeast` is committed, and a majority has confirmed that this node leads. For `asker` and
+ * `mayWrite` see `Raft.read`.
  */
 export function confirm(
   parts: MemberParts,
@@ -170,8 +204,10 @@ export function confirm(
   ticket: Pick<Ticket, "answer">,
   then: (index: Index) => void,
   asker: Asker | null = null,
+  mayWrite = false,
 ): void {
-  const context = parts.raft.read(atLeast, asker);
+  const { storageLimit } = parts;
+  const context = parts.raft.read(atLeast, asker, mayWrite && !storageLimit.isFull && !storageLimit.isShort);
   if (context === "not-leader") {
     ticket.answer(failure(parts, context));
     return;

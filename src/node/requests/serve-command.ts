@@ -19,7 +19,7 @@ import type {
   OutcomeAnswer,
 } from "../../transport/protocol.ts";
 import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./context.ts";
-import { Ticket } from "./waiting.ts";
+import { type Expected, Ticket } from "./waiting.ts";
 
 /** A caller, and its part of the outcome. */
 interface Share {
@@ -161,6 +161,7 @@ export function serveCommands(
     for (const { one } of each) one.answer(one.ifLate());
     return outcomes;
   };
+  ticket.ifCommitted = () => ifAllCommitted(each.map(({ one }) => one));
   let undone: Answer | null = null;
   for (const { command, one } of each) {
     if (undone !== null) one.answer(undone);
@@ -169,4 +170,17 @@ export function serveCommands(
       if (command.kind === "restore") undone = refusal;
     }
   }
+}
+
+/** The answers to commands that all have an entry. One leader has made these entries, so the commit of the last one commits them all. */
+function ifAllCommitted(tickets: readonly Ticket[]): Expected | null {
+  const answers: OutcomeAnswer[] = [];
+  let last: Expected | undefined;
+  for (const ticket of tickets) {
+    const expected = ticket.ifCommitted();
+    if (expected?.answer.kind !== "outcome") return null;
+    answers.push(expected.answer);
+    if (last === undefined || expected.index > last.index) last = expected;
+  }
+  return last === undefined ? null : { ...last, answer: { kind: "outcomes", answers } };
 }

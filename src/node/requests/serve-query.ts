@@ -31,12 +31,14 @@ export function withConsistency(request: MemberRequest, state: Raft["state"]): M
 /** Serves a query. Any node answers from its own rows, once they reach the index that the request must see. */
 export function serveQuery(parts: MemberParts, request: Asked, context: RequestContext): void {
   const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
+  // An anonymous reader must not make the owner pay for rows.
+  const mayWrite = parts.writesForReads && !("onlyPublic" in request.query);
   if (request.consistency === "local") {
     // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always a committed
     // entry after the snapshot, because compaction leaves the last entries.
     answerFrom(toIndex(Math.max(parts.raft.state.snapshot.index + 1, request.minIndex)));
   } else if (parts.raft.state.role.name === "leader") {
-    confirm(parts, toIndex(0), context.ticket, answerFrom);
+    confirm(parts, toIndex(0), context.ticket, answerFrom, null, mayWrite);
   } else {
     const answer = (answer: Answer): void =>
       answer.kind === "read-index" ? answerFrom(answer.index) : context.ticket.answer(answer);
@@ -44,7 +46,13 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
     // A newer instance of this object may have voted in a later term. Then this instance must not confirm the read.
     parts.storage.assertCurrent();
     const { query: _, consistency: _c, minIndex: _i, ...carried } = request;
-    handOn(parts, { ...carried, kind: "read-index", asker: { id, term } }, context, { answer });
+    const asked = {
+      ...carried,
+      kind: "read-index",
+      asker: { id, term },
+      ...(mayWrite && { mayWrite }),
+    } as const;
+    handOn(parts, asked, context, { answer });
   }
 }
 

@@ -50,16 +50,80 @@ export function openRequest(
   };
 }
 
+/**
+ * Makes the function that replies to a request. A follower that got a provisional answer gets no other one. The caller of a command
+ * with an id learns the leader's window.
+ */
+export function replyTo(
+  { raft, recent }: MemberParts,
+  request: Request,
+  give: (answer: Answer) => void,
+): (answer: Answer) => void {
+  const hasId = request.kind === "command" && request.id !== undefined;
+  if (!hasId && request.asker === undefined) return give;
+  const withWindow = (answer: Answer): Answer =>
+    answer.kind === "provisional"
+      ? { ...answer, answer: withWindow(answer.answer) }
+      : { ...answer, window: { leader: raft.state.id, id: recent.window } };
+  let hasReplied = false;
+  return (answer) => {
+    if (hasReplied) return;
+    hasReplied = true;
+    give(hasId && raft.state.role.name === "leader" ? withWindow(answer) : answer);
+  };
+}
+
 function serve(parts: MemberParts, request: MemberRequest, context: RequestContext): void {
   const { raft } = parts;
   const { ticket } = context;
+  if (request.kind === "leader") {
+    serveLeader(parts, request, ticket);
+    return;
+  }
   if (needsLeader(request)) {
     raft.tickForRequest(parts.now());
     raft.wake(parts.now());
+    parts.detector.needLeader(request.suspects);
   }
   if (request.kind === "query") serveQuery(parts, request, context);
   else if (raft.state.role.name !== "leader") handOn(parts, request, context, ticket);
   else lead(parts, request, context);
+}
+
+/** Names the leader. A leader that is pinged begins a read, because that sends each follower a heartbeat. */
+function serveLeader(parts: MemberParts, { suspects }: Carried, ticket: Ticket): void {
+  const { raft, detector } = parts;
+  raft.tickForRequest(parts.now());
+  if (suspects?.includes(raft.state.id) && raft.state.role.name === "leader") {
+    raft.wake(parts.now());
+    confirm(parts, toIndex(0), ticket, () => {});
+  }
+  detector.needLeader(suspects);
+  detector.afterPing(() => {
+    const { leader } = raft.state;
+    ticket.answer(
+      leader === null || detector.isLeaderLost ? failure(parts, "not-leader") : { kind: "leader", leader },
+    );
+  });
+}
+
+/** Any entry that is appended from now on confirms the read by its commit. The follower that asks may be the first to see that. */
+function serveReadIndex(
+  parts: MemberParts,
+  { asker, mayWrite }: Carried & { readonly mayWrite?: true },
+  ticket: Ticket,
+): void {
+  const { lastIndex, currentTerm: term } = parts.raft.state;
+  const next = toIndex(lastIndex + 1);
+  ticket.ifCommitted = () => ({ index: next, term, answer: { kind: "read-index", index: next } });
+  confirm(
+    parts,
+    toIndex(0),
+    ticket,
+    (index) => ticket.answer({ kind: "read-index", index }),
+    asker,
+    mayWrite,
+  );
 }
 
 /** Serves requests that only a leader can serve. */
@@ -82,13 +146,7 @@ function lead(parts: MemberParts, request: LeaderRequest, context: RequestContex
       serveSplit(parts, request, ticket);
       break;
     case "read-index":
-      confirm(
-        parts,
-        toIndex(0),
-        ticket,
-        (index) => ticket.answer({ kind: "read-index", index }),
-        request.asker ?? null,
-      );
+      serveReadIndex(parts, request, ticket);
       break;
     default:
       request satisfies never;
@@ -118,8 +176,31 @@ function serveWrite(
   };
   if (quotas === "counting") awaitTurn(parts, request.tenant ?? "", ticket, () => parts.enter(again));
   else if (lacksDate(parts, request, commands)) ticket.answer(failure(parts, "undated"));
-  else if (request.kind === "command") serveCommand(parts, request.command, request, quotas, ticket);
-  else serveCommands(parts, request, quotas, ticket);
+  else if (request.kind === "commands") {
+    if (isInOrder(parts, request, ticket)) serveCommands(parts, request, quotas, ticket);
+  } else if (isFirstCopy(parts, request, ticket))
+    serveCommand(parts, request.command, request, quotas, ticket);
+}
+
+/** Whether no other copy of a command can have run. Otherwise this one gets its answer here. */
+function isFirstCopy(parts: MemberParts, { id, window }: CommandRequest, ticket: Ticket): boolean {
+  if (id === undefined) return true;
+  if (window === undefined || parts.recent.accepts(window)) return parts.recent.isFirstCopy(id, ticket);
+  ticket.answer(failure(parts, "unknown-window"));
+  return false;
+}
+
+/** Whether a session's call comes after the one before it. Otherwise it gets its answer here. */
+function isInOrder(parts: MemberParts, { id, after }: CommandsRequest, ticket: Ticket): boolean {
+  if (after !== undefined) {
+    serveJoining(parts);
+    if (!parts.recent.isInLog(after, parts.raft.state.currentTerm)) {
+      ticket.answer(failure(parts, "out-of-order"));
+      return false;
+    }
+  }
+  if (id !== undefined) parts.recent.addCall(id, ticket);
+  return true;
 }
 
 /** How long a call may be on its way, ms: far longer than the platform tries to deliver it. */

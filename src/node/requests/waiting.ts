@@ -1,7 +1,7 @@
 import type { LogId } from "../../log/types.ts";
 import type { Message } from "../../raft/messages.ts";
 import type { ConfirmedRead } from "../../raft/ready.ts";
-import { type Index, toIndex } from "../../raft/types.ts";
+import { type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
 import { advanced } from "../../soft-invariant.ts";
 import type { Answer } from "../../transport/protocol.ts";
 import type { NodeParts } from "../host.ts";
@@ -20,6 +20,13 @@ interface TailWait {
   readonly run: () => void;
 }
 
+/** A follower waits for the answer to a request that it has forwarded. */
+interface FollowerWait {
+  readonly follower: NodeId;
+  readonly ticket: Ticket;
+  readonly give: (answer: Answer) => void;
+}
+
 /** A read that waits for a majority; `index` is null if this node stopped leading before the read was confirmed. */
 type ReadWait = (index: Index | null) => void;
 
@@ -32,6 +39,7 @@ export class Waiting {
   readonly commits = new Waits<CommitWait>();
   readonly tails = new Waits<TailWait>();
   readonly #reads = new Map<number, ReadWait>();
+  readonly #followers = new Set<FollowerWait>();
   /** The commit index up to which waits for changed logs were notified. */
   #toldCommit: Index = toIndex(0);
 
@@ -41,6 +49,12 @@ export class Waiting {
 
   forRead(context: number, wait: ReadWait): void {
     this.#reads.set(context, wait);
+  }
+
+  /** Gives a provisional answer as soon as the follower can commit by itself. The request stays open here until its real answer. */
+  forFollower(wait: FollowerWait): void {
+    this.#followers.add(wait);
+    wait.ticket.atEnd(() => this.#followers.delete(wait));
   }
 
   /** Reads that no majority has confirmed. Their requests may be over. */
@@ -60,6 +74,18 @@ export class Waiting {
     this.entries.end(({ index }) => index <= commitIndex);
     this.commits.end(({ index }) => index <= commitIndex);
     this.#tellTails(commitIndex);
+    for (const wait of this.#followers) this.#answerEarly(wait);
+  }
+
+  #answerEarly(wait: FollowerWait): void {
+    const { raft } = this.#parts;
+    const expected = wait.ticket.ifCommitted();
+    if (expected?.term !== raft.state.currentTerm) return;
+    const { index, answer } = expected;
+    const durable = raft.delegateCommit(wait.follower, index);
+    if (durable === null) return;
+    this.#followers.delete(wait);
+    wait.give({ kind: "provisional", index, answer, durable });
   }
 
   /** This node does not lead any more, so its reads can't be confirmed. */
@@ -107,13 +133,24 @@ class Waits<T extends { readonly run: () => void }> {
   }
 }
 
+/** The answer that a request gets if the entry at `index` is committed with `term`. */
+export interface Expected {
+  readonly index: Index;
+  readonly term: Term;
+  readonly answer: Answer;
+}
+
+const notKnown = (): null => null;
+
 /** One request under way: answered exactly once, in time or by its deadline. */
 export class Ticket {
   /** The answer if the request's time runs out now. */
   ifLate: () => Answer;
+  /** Null: the answer depends on more than one commit. */
+  ifCommitted: () => Expected | null = notKnown;
   readonly #give: (answer: Answer) => void;
-  readonly #atEnd: (() => void)[] = [];
-  #answered = false;
+  readonly #atEnd: ((answer: Answer) => void)[] = [];
+  #answer: Answer | null = null;
 
   constructor(give: (answer: Answer) => void, ifLate: () => Answer) {
     this.#give = give;
@@ -121,19 +158,19 @@ export class Ticket {
   }
 
   get isAnswered(): boolean {
-    return this.#answered;
+    return this.#answer !== null;
   }
 
   /** Runs `cleanUp` when the request gets any answer, or at once if it already has one. */
-  atEnd(cleanUp: () => void): void {
-    if (this.#answered) cleanUp();
+  atEnd(cleanUp: (answer: Answer) => void): void {
+    if (this.#answer !== null) cleanUp(this.#answer);
     else this.#atEnd.push(cleanUp);
   }
 
   answer(answer: Answer): void {
-    if (this.#answered) return;
-    this.#answered = true;
-    for (const cleanUp of this.#atEnd) cleanUp();
+    if (this.#answer !== null) return;
+    this.#answer = answer;
+    for (const cleanUp of this.#atEnd) cleanUp(answer);
     this.#give(answer);
   }
 }

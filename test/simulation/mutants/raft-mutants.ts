@@ -28,14 +28,37 @@ export const raftMutants: readonly Mutant[] = [
     fault: "if (!isKnown && termAt(state, message.prevIndex) === null) {",
   },
   {
+    name: "follower commit: the leader's copy is not durable",
+    file: "src/raft/follower-commit.ts",
+    original: "Math.min(state.leaderDurableIndex, mark.lastIndex)",
+    fault: "mark.lastIndex",
+  },
+  {
+    name: "follower commit: with five voters",
+    file: "src/raft/follower-commit.ts",
+    original: "voters.length <= 3",
+    fault: "voters.length <= 5",
+    suits: (plan) => plan.nodes === 5,
+  },
+  {
+    name: "follower commit: the leader's reads don't cover it",
+    file: "src/raft/follower-commit.ts",
+    original: "  leader.delegatedIndex = durableIndex;\n",
+    fault: "",
+  },
+  {
+    name: "follower commit: an entry from before a read confirms that read",
+    file: "src/node/requests/serve.ts",
+    original: "toIndex(lastIndex + 1)",
+    fault: "lastIndex",
+  },
+  {
     name: "a follower acknowledges before persisting",
     file: "src/node/member.ts",
-    original: "        this.#take(reply);\n      }\n    });",
+    original: "        this.#take(reply);",
     fault: `        const answers = this.raft.state.effects.messages;
         if (answers[0]?.type === "AppendEntriesAccepted") give([...answers]);
-        this.#take(reply);
-      }
-    });`,
+        this.#take(reply);`,
   },
   {
     name: "a truncated proposal reported as success",

@@ -12,6 +12,13 @@ const splitter = "src/node/groups/splitter.ts";
 
 export const splitMutants: readonly SplitMutant[] = [
   {
+    name: "hedging: both copies of an append are stored",
+    file: "src/node/requests/serve.ts",
+    original: "parts.recent.isFirstCopy(id, ticket)",
+    fault: "true",
+    seed: 1,
+  },
+  {
     name: "split: pulled rows may be uncommitted",
     file: "src/node/reading/replica.ts",
     original: "this.#splits.pulled(query, upTo)",

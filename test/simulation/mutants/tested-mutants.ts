@@ -9,6 +9,46 @@ export interface TestedMutant extends Mutant {
 
 export const testedMutants: readonly TestedMutant[] = [
   {
+    name: "follower commit: in a joint configuration",
+    file: "src/raft/follower-commit.ts",
+    original: "return isStable && ",
+    fault: "return ",
+    tests: "test/raft/follower-commit.test.ts",
+    named: "joint",
+  },
+  {
+    name: "follower commit: of an older term's entry",
+    file: "src/raft/follower-commit.ts",
+    original: "  if (mark.lastTerm !== state.currentTerm) return state.commitIndex;\n",
+    fault: "",
+    tests: "test/raft/follower-commit.test.ts",
+    named: "older term",
+  },
+  {
+    name: "early election: any pre-vote makes a voter forget its leader",
+    file: "src/raft/election.ts",
+    original: "message.from === state.leader && ",
+    fault: "",
+    tests: "test/node/failure-detector.test.ts",
+    named: "deposes nobody",
+  },
+  {
+    name: "hedging: a new instance of the leader accepts an old window",
+    file: "src/node/requests/serve.ts",
+    original: "parts.recent.accepts(window)",
+    fault: "true",
+    tests: "test/simulation/splits/regions.test.ts",
+    named: "a hedged append",
+  },
+  {
+    name: "a session's call overtakes the one before it",
+    file: "src/node/requests/serve.ts",
+    original: "if (after !== undefined) {",
+    fault: "if (after === null) {",
+    tests: "test/node/recent-requests.test.ts",
+    named: "session",
+  },
+  {
     name: "split: the old leader calls no added member",
     file: "src/node/groups/splitter.ts",
     original: "of this.#toCall(split)",

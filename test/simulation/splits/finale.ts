@@ -33,6 +33,7 @@ export class Finale {
     const { world, network } = this.#ground;
     world.healed = true;
     network.barriers.clear();
+    network.hang = null;
     for (const machine of network.machines) machine.heal();
     world.say(() => "the faults are over");
     for (const machine of network.machines) if (machine.hasDecayed) scrub(machine);

@@ -3,6 +3,7 @@ import type { OutcomeOf } from "../../../src/log/outcome.ts";
 import type { Command } from "../../../src/log/types.ts";
 import { clusterOf } from "../../../src/routing/cluster.ts";
 import type { Found, LogQuery } from "../../../src/routing/groups.ts";
+import { places } from "../../../src/routing/regions.ts";
 import {
   type Api,
   ask,
@@ -16,6 +17,7 @@ import {
 import type { Call, Nodes } from "../../../src/routing/world.ts";
 import { answerTo } from "../../../src/transport/answers.ts";
 import type { Reply } from "../../../src/transport/protocol.ts";
+import { noticing } from "../../../src/transport/time.ts";
 import { TransportError } from "../../../src/transport/transport-error.ts";
 import { Finding } from "../checks/finding.ts";
 import { listQuery } from "./answers.ts";
@@ -30,8 +32,11 @@ export class Isolate {
   readonly #world: SplitWorld;
   readonly #api: Api;
   readonly #nodes: Nodes;
+  readonly #fixed: Partial<Call>;
 
-  constructor(world: SplitWorld, network: Network) {
+  /** `fixed` replaces what each call would draw. */
+  constructor(world: SplitWorld, network: Network, fixed: Partial<Call> = {}) {
+    this.#fixed = fixed;
     this.#world = world;
     this.#nodes = nodesOf(world, network);
     this.#api = createApi({
@@ -62,12 +67,13 @@ export class Isolate {
   async #attempt<T>(work: (visit: Visit) => Promise<T>, waitMs = 0): Promise<T | Problem> {
     const { scheduler, random, plan, marks, timeoutMs, healed } = this.#world;
     const call: Call = {
-      env: {} as Call["env"],
+      env: { ELECTION_TIMEOUT_MS: String(5 * plan.options.pingMs) } as Call["env"],
       nodes: this.#nodes,
       deadline: scheduler.now + waitMs + timeoutMs * (healed ? 20 : random.between(1, 6)),
       beganAt: null,
-      place: null,
+      place: random.pick([null, places.weur, places.enam, places.apac]),
       preferred: random.between(1, 4),
+      ...this.#fixed,
     };
     try {
       return await work({ api: this.#api, call, cluster: clusterOf("main", plan.regions, plan.groups) });
@@ -97,9 +103,11 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
     async ask(address, request, terms) {
       // The simulation of one group covers late commands, and the clocks that they need.
       const sent = { ...request, beganAt: undefined };
+      const endWatch = terms.slow && noticing(terms.slow, world.after)(terms.timeoutMs, () => {});
       const reply = await world.promise<Reply | null>((resolve) =>
         network.call(null, address, sent, terms, resolve),
       );
+      endWatch?.();
       if (reply === null) throw new TransportError("no answer");
       return { ...reply, answer: answerTo(request, reply.answer) };
     },
@@ -108,10 +116,11 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
 
 /**
  * The last node that a group's bootstrap record names. The record misses all changes, so the Worker must find the members without its help.
- * It is up to date only while a member is lost: that member may have been the last one that leads to the others.
+ * It is up to date only once a member was lost: that member may have been the last one that leads to the others.
  */
 function recordedId(network: Network, group: string): number {
   const configuration = network.oracle.ledgers.find((one) => one.group === group)?.configuration;
-  const hasLost = configuration?.voters.some((id) => network.machine(group, id).hasDecayed);
+  const hasLost =
+    configuration?.replacement || configuration?.voters.some((id) => network.machine(group, id).hasDecayed);
   return configuration && hasLost ? configuration.nextId - 1 : 1;
 }

@@ -40,6 +40,15 @@ export class Nemesis {
       const deaf = any();
       this.#cut((_, to) => to === deaf);
     });
+    every(nemesis.ringEveryMs, "a region hangs", () => {
+      this.#network.hang = {
+        region: random.pick(plan.regions),
+        way: random.pick(["in", "out", "both"] as const),
+      };
+      world.scheduler.after(random.float() * 6 * world.timeoutMs, () => {
+        this.#network.hang = null;
+      });
+    });
     every(nemesis.bridgeEveryMs, "groups cut apart", () => this.#cut((from, to) => from.group !== to.group));
     every(clock.jumpEveryMs, "clock jump", () =>
       any().clock.jump((2 * random.float() - 1) * clock.jumpMsMax),

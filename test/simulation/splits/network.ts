@@ -16,6 +16,8 @@ export class Network implements Wire {
   readonly bucket: Bucket;
   readonly oracle: Oracle;
   readonly barriers = new Set<Barrier>();
+  /** The region whose calls hang, also those of Workers: all that travels into it, out of it, or both. */
+  hang: { readonly region: string; readonly way: "in" | "out" | "both" } | null = null;
   /** Called when the split of a leader has come to another step, before the leader's messages leave. */
   onStep: (leader: Machine) => void = () => {};
   readonly #world: SplitWorld;
@@ -49,11 +51,11 @@ export class Network implements Wire {
     const to = this.machine(from.group, id);
     const timer = scheduler.after(plan.network.timeoutMs, failed);
     const respond = (answers: readonly Message[]): void =>
-      this.#travel(to, from, () => {
+      this.travel(to, from, () => {
         timer.cancel();
         if (answers.length > 0) from.receive(answers, () => {});
       });
-    this.#repeating(() => this.#travel(from, to, () => to.receive(messages, respond)));
+    this.#repeating(() => this.travel(from, to, () => to.receive(messages, respond)));
   }
 
   /** Calls `done` once; with null if no answer comes in time. */
@@ -78,9 +80,9 @@ export class Network implements Wire {
     const arrive = (): void =>
       to.request(request, timeoutMs, mayHandOn, (answer, node) => {
         const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
-        this.#travel(to, from, () => settle({ answer, members, groups: node.identity?.groups }));
+        this.travel(to, from, () => settle({ answer, members, groups: node.identity?.groups }));
       });
-    const go = (): void => this.#travel(from, to, arrive);
+    const go = (): void => this.travel(from, to, arrive);
     // The platform never repeats a command. Calls between groups, and to new members, must bear it.
     if (from !== null && (from.group !== cluster || request.kind === "join")) this.#repeating(go);
     else go();
@@ -95,20 +97,25 @@ export class Network implements Wire {
       world.scheduler.after(world.random.float() ** 2 * world.timeoutMs * 30, go);
   }
 
-  #travel(from: Machine | null, to: Machine | null, arrive: () => void): void {
+  protected travel(from: Machine | null, to: Machine | null, arrive: () => void): void {
     const world = this.#world;
     const { random, plan, scheduler } = world;
     const { loss, latencyMsMin, latencyMsMax, slow, slowMsMax } = plan.network;
     if (world.strikes(from === null || to === null ? plan.clients.loss : loss, "message lost")) return;
     const lateMs = world.strikes(slow, "message late") ? random.float() * slowMsMax : 0;
     scheduler.after(latencyMsMin + random.float() * latencyMsMax + lateMs, () => {
-      if (this.#isCut(from, to)) world.marks.count("fault: message cut off");
+      if (this.isCut(from, to)) world.marks.count("fault: message cut off");
       else arrive();
     });
   }
 
   /** No barrier stops a Worker. */
-  #isCut(from: Machine | null, to: Machine | null): boolean {
+  protected isCut(from: Machine | null, to: Machine | null): boolean {
+    const { region, way } = this.hang ?? {};
+    const [leaves, enters] = [from, to].map(
+      (one) => region !== undefined && one?.status?.identity.region === region,
+    );
+    if ((leaves && way !== "in") || (enters && way !== "out")) return true;
     return from !== null && to !== null && [...this.barriers].some((isCut) => isCut(from, to));
   }
 }

@@ -36,7 +36,8 @@ export async function simulateSplits(seed: number, events: number, readable = fa
   return { seed, events: scheduler.events, finding, traceHash: trace.hash, lines, marks: marks.counts };
 }
 
-async function play(world: SplitWorld, network: Network, events: number): Promise<void> {
+/** Sets up the nodes of the first groups. */
+export function bootstrap(world: SplitWorld, network: Network): void {
   const { regions, groups } = world.plan;
   for (const { name, members } of groupsOf(clusterOf("main", regions, groups))) {
     const identities = members.map(({ id }) => ({
@@ -48,6 +49,10 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
       network.machine(name, identity.id).hire(identity);
     }
   }
+}
+
+async function play(world: SplitWorld, network: Network, events: number): Promise<void> {
+  bootstrap(world, network);
   const ground = { world, network, histories: new Histories() };
   const operator = new Operator(world, network);
   startClients(ground);

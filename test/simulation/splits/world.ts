@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers/promises";
+import type { After } from "../../../src/transport/time.ts";
 import { Random } from "../world/random.ts";
 import { Scheduler } from "../world/scheduler.ts";
 import { Marks, Trace } from "../world/trace.ts";
@@ -20,8 +21,8 @@ export class SplitWorld implements Surroundings {
   #hasResolved = false;
   readonly #errors: unknown[] = [];
 
-  constructor(seed: number, readable: boolean) {
-    this.plan = drawSplitPlan(seed);
+  constructor(seed: number, readable: boolean, plan = drawSplitPlan(seed)) {
+    this.plan = plan;
     this.random = new Random(~seed);
     this.trace = new Trace(readable);
   }
@@ -54,6 +55,15 @@ export class SplitWorld implements Surroundings {
   sleep(ms: number): Promise<void> {
     return this.promise((resolve) => this.scheduler.after(ms, resolve));
   }
+
+  /** A timer whose callback may resolve promises. */
+  readonly after: After = (ms, run) => {
+    const timer = this.scheduler.after(ms, () => {
+      this.#hasResolved = true;
+      run();
+    });
+    return () => timer.cancel();
+  };
 
   /** Lets work run beside the rest. Its error ends the run. */
   spawn(work: Promise<void>): void {

@@ -18,7 +18,13 @@ export function drawPlan(seed: number): Plan {
   const plan = {
     nodes,
     regions: Array.from({ length: nodes }, () => random.pick(regions)),
-    options: { ...drawOptions(random, electionTimeoutMs), ...drawTail(random), ...endless, sleepAfterMs: 0 },
+    options: {
+      ...drawOptions(random, electionTimeoutMs),
+      ...drawTail(random),
+      ...endless,
+      sleepAfterMs: 0,
+      ...speedOf(seed, electionTimeoutMs),
+    },
     network: drawNetwork(random, electionTimeoutMs, rate),
     disk: drawDisk(random, electionTimeoutMs, rate, every),
     clock: drawClock(random, electionTimeoutMs, rate, every),
@@ -37,6 +43,12 @@ export function drawPlan(seed: number): Plan {
   const timed = withExactClocks(withArchive(withSmallDisks(peopled, random), random), random);
   return withSummarizers({ ...timed, nemesis: { ...timed.nemesis, splitLivesEveryMs: every(4) } }, seed);
 }
+
+/** A ping may be shorter than a round trip, so that many suspicions are wrong. The rule draws nothing. */
+const speedOf = (seed: number, timeoutMs: number) => ({
+  pingMs: timeoutMs * (seed % 3 === 0 ? 0.25 : 1),
+  writesForReads: seed % 5 < 2,
+});
 
 const endless = { storageBytesMax: Number.MAX_SAFE_INTEGER };
 
@@ -167,7 +179,7 @@ function drawTail(random: Random): Tail {
   return { tailEntries, tailBytes, deadRowsMax: random.pick([1, 2, 5, 1_000]) };
 }
 
-type DrawnLater = keyof Tail | "sleepAfterMs" | "storageBytesMax";
+type DrawnLater = keyof Tail | keyof ReturnType<typeof speedOf> | "sleepAfterMs" | "storageBytesMax";
 
 function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOptions, DrawnLater> {
   return {

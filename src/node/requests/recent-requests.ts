@@ -1,0 +1,91 @@
+import type { Term } from "../../raft/types.ts";
+import type { Answer } from "../../transport/protocol.ts";
+import type { Ticket } from "./waiting.ts";
+
+/** The most requests of one window. A leader has two windows, so it remembers a request for some seconds at its full speed. */
+const windowSize = 2_048;
+
+/** A request in flight, or what is kept of its answer. `stored`: all appends of a session's call are in the log. */
+type Remembered = { readonly ticket: Ticket } | { readonly answer: Answer } | "stored";
+
+interface Window {
+  readonly id: string;
+  readonly requests: Map<string, Remembered>;
+}
+
+const newWindow = (): Window => ({ id: crypto.randomUUID(), requests: new Map() });
+
+/**
+ * The requests with an id that this instance has served lately, in memory only (decision 33). A hedged append names a window, which no
+ * other instance has. Its id is remembered for at least as long as that window is accepted. So at most one copy runs, however late
+ * the other one comes, and no clock matters.
+ */
+export class RecentRequests {
+  #newer = newWindow();
+  #older = newWindow();
+
+  /** The window that callers should name from now on. */
+  get window(): string {
+    return this.#newer.id;
+  }
+
+  accepts(window: string): boolean {
+    return window === this.#newer.id || window === this.#older.id;
+  }
+
+  /** Whether this is the first copy of an append. Any later copy gets the answer of the first one. */
+  isFirstCopy(id: string, ticket: Ticket): boolean {
+    const first = this.#find(id);
+    if (typeof first !== "object") {
+      this.#remember(id, ticket, (answer) => (mayRunAgain(answer) ? null : { answer }));
+      return true;
+    }
+    if ("answer" in first) ticket.answer(first.answer);
+    else {
+      ticket.ifLate = () => ({ kind: "failure", reason: "outcome-unknown", leader: null });
+      first.ticket.atEnd((answer) => ticket.answer(answer));
+    }
+    return false;
+  }
+
+  /** Remembers a call of a session, which the session's next call may name. */
+  addCall(id: string, ticket: Ticket): void {
+    this.#remember(id, ticket, (answer) => (isStored(answer) ? "stored" : null));
+  }
+
+  /** Whether all appends of that call are in the log of this leader of `term`. Then no later entry is committed without them. */
+  isInLog(id: string, term: Term): boolean {
+    const call = this.#find(id);
+    if (typeof call !== "object") return call === "stored";
+    return "ticket" in call && call.ticket.ifCommitted()?.term === term;
+  }
+
+  #find(id: string): Remembered | undefined {
+    return this.#newer.requests.get(id) ?? this.#older.requests.get(id);
+  }
+
+  #remember(id: string, ticket: Ticket, keep: (answer: Answer) => Remembered | null): void {
+    if (this.#newer.requests.size >= windowSize) [this.#older, this.#newer] = [this.#newer, newWindow()];
+    const { requests } = this.#newer;
+    requests.set(id, { ticket });
+    ticket.atEnd((answer) => {
+      const kept = keep(answer);
+      if (kept === null) requests.delete(id);
+      else requests.set(id, kept);
+    });
+  }
+}
+
+/** Whether nothing has happened, and the caller may try again. After `overtaken` it does that if it had a wrong clock. */
+function mayRunAgain(answer: Answer): boolean {
+  if (answer.kind === "failure") return answer.reason !== "outcome-unknown";
+  return (
+    answer.kind === "outcome" &&
+    answer.outcome.kind === "refused" &&
+    answer.outcome.refusal.reason === "overtaken"
+  );
+}
+
+const isStored = (answer: Answer): boolean =>
+  answer.kind === "outcomes" &&
+  answer.answers.every((one) => one.kind === "outcome" && one.outcome.kind === "appended");

@@ -1,0 +1,262 @@
+import { nullIfProblem, Problem } from "../http/problem.ts";
+import { firstSlotOf } from "../log/slot.ts";
+import { votersIn } from "../raft/configuration.ts";
+import { toIndex } from "../raft/types.ts";
+import type { AnswerOf, DoneAnswer } from "../transport/answers.ts";
+import type { Answer, FailureReason, NodeAddress, QueryRequest, Request } from "../transport/protocol.ts";
+import type { Status } from "../transport/status.ts";
+import { TransportError } from "../transport/transport-error.ts";
+import { type Attempts, failureProblem, groupLost, isFinal, lost } from "./attempts.ts";
+import { bootstrap } from "./bootstrap.ts";
+import type { Cluster } from "./cluster.ts";
+import { HedgedCalls, hedgeMsOf, SilentNodes } from "./hedging.ts";
+import { distance } from "./regions.ts";
+import {
+  isLed,
+  nodesSeenBy,
+  type Others,
+  orElse,
+  type Survey,
+  search,
+  survey,
+  tryWitness,
+} from "./survey.ts";
+import { LeaderHints, type Roster, type Target } from "./targets.ts";
+import type { Call, World } from "./world.ts";
+
+/** The time limit to wake a follower, ms. */
+const wakeMs = 1_000;
+
+/** The calls of one isolate to the nodes, and what it learns from them: who the members are, who leads, and who is silent. */
+export class NodeCalls {
+  readonly world: World;
+  readonly roster: Roster;
+  readonly silent = new SilentNodes();
+  readonly hints = new LeaderHints(this.silent);
+
+  constructor(world: World, roster: Roster) {
+    this.world = world;
+    this.roster = roster;
+  }
+
+  /**
+   * Wakes a follower. If the leader died while the cluster slept, a follower must be awake to find that out and start an
+   * election.
+   */
+  async wake(call: Call, cluster: Cluster, node: NodeAddress): Promise<void> {
+    const timeoutMs = Math.min(wakeMs, call.deadline - this.world.now());
+    if (timeoutMs > 0)
+      await this.ask(call, cluster, { node, mayHandOn: false }, { kind: "read-index" }, timeoutMs);
+  }
+
+  /**
+   * Sends a request without effects to one node after the other: to the next one as soon as a call has failed or is slow. The first
+   * answer counts. Throws `no-leader`, `moved` and the problems of full nodes.
+   */
+  async toAny<R extends QueryRequest | { readonly kind: "leader" }>(
+    call: Call,
+    cluster: Cluster,
+    attempts: Attempts,
+    build: () => R,
+  ): Promise<Answered<DoneAnswer<R>>> {
+    const calls = new HedgedCalls<Answered<AnswerOf<R>>>();
+    let present = this.roster.present(cluster);
+    let order = this.readers(call, present);
+    // After some failures each node is asked only once: neither an overloaded node nor an archive that is down should get more requests.
+    let isHopeless = false;
+    let ifLost: FailureReason = "timeout";
+    for (let at = 0; ; ) {
+      const turns = isHopeless ? order.length : at + order.length;
+      while (!calls.hasNews && at < turns) {
+        const node = order[at++ % order.length];
+        if (node === undefined || calls.has(node)) continue;
+        const request = build();
+        if (request.kind === "leader") ifLost = "not-leader";
+        if (attempts.leftMs() <= 0 && calls.size > 0) break;
+        const ms = attempts.attemptMs(true, waitMsOf(request));
+        const target = { node, mayHandOn: true };
+        const isHedge = calls.size > 0 || attempts.isHedge;
+        calls.start(node, async (onSlow) => ({
+          node,
+          answer: await this.ask(call, cluster, target, request, ms, onSlow, isHedge),
+        }));
+        break;
+      }
+      if (calls.size === 0 && !calls.hasNews) throw attempts.problem();
+      const event = await calls.next();
+      if (event === "slow") continue;
+      const { answer, node } = event;
+      if (answer.kind !== "failure") return { answer, node };
+      if (answer.reason === "moved") throw failureProblem("moved", cluster.name);
+      attempts.note(
+        ["outcome-unknown", "timeout"].includes(answer.reason) ? ifLost : answer.reason,
+        answer.limit,
+      );
+      // Another request may have learned of newer members meanwhile.
+      const hasNewMembers = this.roster.present(cluster) !== present;
+      isHopeless = isFinal(answer) || answer.reason === "archive-unavailable";
+      if (!isHopeless || hasNewMembers || at < order.length)
+        await this.pause(call, cluster, attempts, hasNewMembers);
+      if (this.roster.present(cluster) === present) continue;
+      present = this.roster.present(cluster);
+      order = this.readers(call, present);
+      at = 0;
+    }
+  }
+
+  /**
+   * Finds out in the background whether silent members are back. A probe ends with its client's request. That is long enough for
+   * a node that is nearer than the one which serves the request, and only such a node is missed.
+   */
+  probe(call: Call, cluster: Cluster): void {
+    for (const node of this.roster.present(cluster).members)
+      if (this.silent.takeProbe(node, this.world.now()))
+        this.ask(call, cluster, { node, mayHandOn: false }, { kind: "leader" }, wakeMs).catch(nullIfProblem);
+  }
+
+  /** Whether a request must first look for other members. The known ones may be former members that lead nowhere. */
+  takeSurvey(cluster: Cluster): boolean {
+    return this.silent.takeSurvey(this.roster.present(cluster), this.world.now());
+  }
+
+  /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or surveys the group. */
+  async pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
+    // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
+    const mayCreate = firstSlotOf(cluster.name) === 0 || this.roster.groups(cluster) !== null;
+    if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
+      return this.#create(call, cluster, attempts);
+    if (!attempts.takeSurvey(this.roster.present(cluster).members.length)) return attempts.pause(isNamed);
+    const { emptiness } = await this.survey(call, cluster, attempts.leftMs() / 2);
+    if (emptiness === "lost") throw attempts.problem(groupLost(cluster.name));
+  }
+
+  /** Sets up a group, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
+  async #create(call: Call, cluster: Cluster, attempts: Attempts): Promise<void> {
+    try {
+      await bootstrap(call.nodes, this.roster.exact(cluster), attempts.leftMs() / 2);
+    } catch (error) {
+      if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
+      const { cause } = error;
+      if (!(cause instanceof TransportError) || cause.limit === undefined) return;
+      attempts.note("account-limit", cause.limit);
+      throw attempts.problem();
+    }
+  }
+
+  /**
+   * Asks the members of a group for their status, as `survey` does, and learns newer members. Without a leader and its majority, it
+   * also asks the first nodes and those that the witness knows. If one is empty then, it searches the group.
+   */
+  async survey(
+    call: Call,
+    cluster: Cluster,
+    timeoutMs: number,
+    heard?: (status: Status) => void,
+  ): Promise<Survey> {
+    const until = this.world.now() + timeoutMs;
+    // Each answer counts at once, because a search may not end in time.
+    const learn = (status: Status): void => {
+      heard?.(status);
+      this.#learnFrom(cluster, status);
+    };
+    const { members } = this.roster.present(cluster);
+    // The known nodes may be lost or unborn, or may have missed their removal. Then only another one has the records.
+    const others: Others = async (ask, asked, found) => {
+      await orElse(timeoutMs / 2, asked, null);
+      if (isLed(found)) return;
+      const witnessed = await tryWitness(call.nodes, cluster, null, (until - this.world.now()) / 2);
+      await ask([...cluster.members, ...nodesSeenBy(witnessed, cluster)], until - this.world.now());
+    };
+    const seen = await survey(call.nodes, members, timeoutMs, learn, others, call.graceMs);
+    if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
+    // The nodes of a group that is only planned must be empty.
+    if (cluster.isSplitOff && !this.roster.groups(cluster)?.some(({ name }) => name === cluster.name))
+      return seen;
+    const searching = search(call.nodes, cluster, this.roster.present(cluster).members, learn);
+    const found = await orElse(until - this.world.now(), searching, null);
+    if (found?.groups) this.roster.learnGroups(cluster, found.groups);
+    return found?.seen ?? seen;
+  }
+
+  #learnFrom(cluster: Cluster, { configuration, configurationIndex: index, commitIndex }: Status): void {
+    // The index of an uncommitted configuration proves nothing: see `lowestConfigurationIndex`.
+    const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
+    this.roster.learn(cluster, { members: votersIn(configuration), configurationIndex });
+  }
+
+  /**
+   * Asks one node, and learns the members and groups from its answer. A request without an answer may have happened. `onSlow`
+   * is called from time to time while the node seems to hang.
+   */
+  async ask<R extends Request>(
+    call: Call,
+    cluster: Cluster,
+    { node, mayHandOn }: Target,
+    request: R,
+    timeoutMs: number,
+    onSlow?: () => void,
+    isHedge = false,
+  ): Promise<AnswerOf<R>> {
+    const now = (): number => this.world.now();
+    const [sentAt, hedgeMs] = [now(), hedgeMsOf(call.env)];
+    // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the sooner they replace it.
+    const slow =
+      onSlow && this.silent.watch(node, isHedge ? 0.6 * hedgeMs : hedgeMs, waitMsOf(request), now, onSlow);
+    const options = { timeoutMs, mayHandOn, slow, knownIndex: this.roster.configurationIndex(cluster) };
+    const suspects = this.silent.suspectsIn(this.roster.present(cluster)).filter((id) => id !== node.id);
+    try {
+      const { answer, members, groups } = await call.nodes.ask(
+        node,
+        { ...request, ...call.carried, ...(suspects.length > 0 && { suspects }) },
+        options,
+      );
+      this.silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
+      if (answer.kind !== "failure" && !isLocal(request))
+        this.silent.served(node, now(), now() - sentAt, hedgeMs);
+      if (members !== null) this.roster.learn(cluster, members);
+      const { cuts }: Answer = answer;
+      if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
+        this.roster.learnGroups(cluster, groups ?? 1, cuts);
+      return answer;
+    } catch (error) {
+      if (!(error instanceof TransportError)) throw error;
+      this.silent.missed(node, this.world.now());
+      return lost;
+    }
+  }
+
+  /** The members in the order in which a read tries them. */
+  protected readers(call: Call, cluster: Cluster): readonly NodeAddress[] {
+    const rank = ({ id }: NodeAddress): number => (id === call.preferred ? 0 : 1);
+    const order = this.order(call, cluster).toSorted((a, b) => rank(a) - rank(b));
+    return this.silent.last(order);
+  }
+
+  /** The members, nearest first. If the client's place is not known, the leader first. */
+  order({ place }: Call, cluster: Cluster): readonly NodeAddress[] {
+    if (place !== null) {
+      return cluster.members.toSorted((a, b) => distance(a.region, place) - distance(b.region, place));
+    }
+    const leader = this.hints.leader(cluster);
+    return leader === null
+      ? cluster.members
+      : [leader, ...cluster.members.filter((member) => member !== leader)];
+  }
+}
+
+/** An answer, and the node that gave it. */
+interface Answered<A> {
+  readonly answer: A;
+  readonly node: NodeAddress;
+}
+
+/** How long a request may wait for records, ms. */
+const waitMsOf = (request: Request): number =>
+  request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
+
+/** Whether a node may answer without its leader. */
+const isLocal = (request: Request): boolean =>
+  request.kind === "leader" || (request.kind === "query" && request.consistency === "local");
+
+const isLeaderless = (answer: Answer): boolean =>
+  answer.kind === "failure" && ["not-leader", "timeout", "no-such-cluster"].includes(answer.reason);

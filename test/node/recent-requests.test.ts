@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import { RecentRequests } from "../../src/node/requests/recent-requests.ts";
+import { Ticket } from "../../src/node/requests/waiting.ts";
+import type { Request } from "../../src/transport/protocol.ts";
+import { appendTo } from "../storage/fixture.ts";
+import { answersOf } from "./fake-host.ts";
+import { filled, low } from "./splitting.ts";
+
+test("two copies of an append get one answer, whether the first is in flight or answered", () => {
+  const fleet = filled();
+  const copy: Request = { kind: "command", command: appendTo(low), id: "x" };
+  const first = answersOf(fleet.node("main/1"), copy);
+  const later = [fleet.ask("main/1", copy), fleet.ask("main/2", copy)];
+  expect([...first, ...later]).toMatchObject(Array(3).fill({ outcome: { start: 3, duplicate: false } }));
+});
+
+test("an id is remembered for as long as its window is accepted, which is not for ever", () => {
+  const recent = new RecentRequests();
+  const { window } = recent;
+  const isFirst = (id: string) =>
+    recent.isFirstCopy(
+      id,
+      new Ticket(
+        () => {},
+        () => ({ kind: "transferring" }),
+      ),
+    );
+  isFirst("x");
+  for (let other = 0; recent.accepts(window); other += 1) {
+    expect([isFirst("x"), other < 5_000]).toEqual([false, true]);
+    isFirst(String(other));
+  }
+});
+
+const call = (id: string, after?: string, log = low): Request => ({
+  ...{ kind: "commands", commands: [appendTo(log)] },
+  ...{ id, ...(after && { after }) },
+});
+
+test("a session's call runs only after the one that it names, and need not wait for its commit", () => {
+  const fleet = filled();
+  expect(fleet.ask("main/1", call("b", "a"))).toMatchObject({ reason: "out-of-order" });
+  answersOf(fleet.node("main/1"), call("a"));
+  expect(fleet.ask("main/1", call("b", "a"))).toMatchObject({ answers: [{ outcome: { start: 4 } }] });
+  expect(fleet.ask("main/2", call("c", "b"))).toMatchObject({ answers: [{ outcome: { start: 5 } }] });
+});
+
+test("a session's call does not run after one that was refused", () => {
+  const fleet = filled();
+  fleet.ask("main/1", call("a", undefined, "none"));
+  expect(fleet.ask("main/1", call("b", "a"))).toMatchObject({ reason: "out-of-order" });
+});
