@@ -35,6 +35,8 @@ export class FailureDetector {
   #ping: Ping | null = null;
   /** The term whose leader has failed the last ping. */
   #failedTerm: Term | null = null;
+  /** When that ping ended, on the clock of consensus. */
+  #endedAt = 0;
   /** Until when this node ignores that leader, on the clock of consensus: see `ignores`. */
   #ignoreUntil = Number.NEGATIVE_INFINITY;
   /** When this class last began a campaign, on the clock of consensus. */
@@ -45,9 +47,13 @@ export class FailureDetector {
     this.#pingMs = pingMs;
   }
 
-  /** Whether the leader has failed the last ping. A request that is forwarded now would probably be lost. */
+  /** Whether the leader has just failed a ping. A request that is forwarded now would probably be lost. */
   get isLeaderLost(): boolean {
-    return this.#failedTerm === this.#parts.raft.state.currentTerm;
+    const { raft, now } = this.#parts;
+    return (
+      this.#failedTerm === raft.state.currentTerm &&
+      now() - this.#endedAt < raft.state.options.electionTimeoutMs
+    );
   }
 
   /**
@@ -132,6 +138,7 @@ export class FailureDetector {
     ping.cancelTimer();
     const { currentTerm, leader } = this.#parts.raft.state;
     if (!ping.isAnswered && !this.isLeaderLost) this.#ignoreUntil = this.#parts.now() + 2 * this.#pingMs;
+    this.#endedAt = this.#parts.now();
     this.#failedTerm = ping.isAnswered && ping.isHeard ? null : ping.term;
     if (this.#failedTerm === currentTerm && leader === ping.leader) this.#campaign();
     for (const done of ping.waiters) done();

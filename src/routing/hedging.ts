@@ -96,8 +96,10 @@ export class SilentNodes {
     else this.#leaderless.delete(nameOf(node));
   }
 
-  /** A node has served a request that needs a leader. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
+  /** A node has served a request that needs a leader, so its group has one. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
+    for (const name of this.#leaderless)
+      if (name.startsWith(`${node.cluster}/`)) this.#leaderless.delete(name);
     const { usualMs = 0 } = this.#services.get(nameOf(node)) ?? {};
     this.#services.set(nameOf(node), {
       at: now,

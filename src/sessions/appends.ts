@@ -103,7 +103,14 @@ export class AppendQueue {
       const pipeline = this.#logs.get(command.name);
       pipeline?.waiting.push(one);
       if (pipeline !== undefined) pipeline.onAdded();
-      else void this.#work({ log: command.name, waiting: [one], calls: [], firstBatches: new FirstBatches(), onAdded: () => {} });
+      else
+        void this.#work({
+          log: command.name,
+          waiting: [one],
+          calls: [],
+          firstBatches: new FirstBatches(),
+          onAdded: () => {},
+        });
     });
   }
 
@@ -121,7 +128,11 @@ export class AppendQueue {
       if (oldest === undefined && this.#together > 1) await this.#node.pause(gatherMs);
       const told =
         oldest === undefined ? null : await Promise.race([oldest.told, this.#nextCallDue(pipeline)]);
-      if (told === null) this.#send(pipeline, pipeline.firstBatches.flag(waiting.splice(0, fitting(waiting))));
+      if (told === null)
+        this.#send(
+          pipeline,
+          pipeline.firstBatches.flag(waiting.splice(0, fitting(waiting)), oldest?.appends[0]),
+        );
       else if (told.some(({ answer }) => answer.kind === "failure")) await this.#settle(pipeline);
       else {
         calls.shift();

@@ -8,9 +8,13 @@ export class FirstBatches {
   /** When each batch 0 was answered, by epoch and producer, ms. Infinity: it is in flight. */
   readonly #answeredAt = new Map<string, number>();
 
-  /** The appends of the next call, whose request begins with the first of them. */
-  flag<T extends { readonly command: AppendCommand; readonly at: number }>(appends: readonly T[]): T[] {
-    for (const [key, answeredAt] of this.#answeredAt) if (answeredAt < (appends[0]?.at ?? 0)) this.#answeredAt.delete(key);
+  /** The appends of the next call. If it is sent again, its request may begin with the `oldest` append that has no answer. */
+  flag<T extends { readonly command: AppendCommand; readonly at: number }>(
+    appends: readonly T[],
+    oldest = appends[0],
+  ): T[] {
+    for (const [key, answeredAt] of this.#answeredAt)
+      if (answeredAt < (oldest?.at ?? 0)) this.#answeredAt.delete(key);
     return appends.map((append) => {
       const { command } = append;
       const { producer } = command;

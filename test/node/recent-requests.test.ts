@@ -14,17 +14,20 @@ test("two copies of an append get one answer, whether the first is in flight or 
   expect([...first, ...later]).toMatchObject(Array(3).fill({ outcome: { start: 3, duplicate: false } }));
 });
 
+test("a later copy learns the outcome of one that has timed out before its commit", () => {
+  const fleet = filled();
+  const copy: Request = { kind: "command", command: appendTo(low), id: "x" };
+  fleet.latencyMs = 50;
+  expect(fleet.ask("main/1", copy, 20)).toMatchObject({ reason: "outcome-unknown" });
+  expect(fleet.ask("main/1", copy)).toMatchObject({ outcome: { start: 3 } });
+});
+
 test("an id is remembered for as long as its window is accepted, which is not for ever", () => {
   const recent = new RecentRequests();
   const { window } = recent;
+  const ignore = (): void => {};
   const isFirst = (id: string) =>
-    recent.isFirstCopy(
-      id,
-      new Ticket(
-        () => {},
-        () => ({ kind: "transferring" }),
-      ),
-    );
+    recent.isFirstCopy(id, new Ticket(ignore, () => ({ kind: "transferring" })), ignore);
   isFirst("x");
   for (let other = 0; recent.accepts(window); other += 1) {
     expect([isFirst("x"), other < 5_000]).toEqual([false, true]);

@@ -307,6 +307,13 @@ describe("a read goes", () => {
     expect(route()).toEqual(["2", "2", "2", "2", "2", "1"]);
   });
 
+  test("without doubts about the leader, once an election is over", async () => {
+    for (const node of [1, 2, 3]) fail(node, "not-leader");
+    await api.read("a");
+    await api.read("a");
+    expect(api.nodes.asked.map(({ request }) => request.suspects).slice(-2)).toEqual([[2, 3], undefined]);
+  });
+
   test("nowhere once all copies are damaged", async () => {
     for (const node of [1, 2, 3]) fail(node, ...Array<Fault>(20).fill("unreadable"));
     expect(await api.read("a", "?timeout_ms=400")).toMatchObject(problem(503, "unreadable"));

@@ -1,12 +1,16 @@
 import type { Term } from "../../raft/types.ts";
 import type { Answer } from "../../transport/protocol.ts";
-import type { Ticket } from "./waiting.ts";
+import type { Expected, Ticket } from "./waiting.ts";
 
 /** The most requests of one window. A leader has two windows, so it remembers a request for some seconds at its full speed. */
 const windowSize = 2_048;
 
 /** A request in flight, or what is kept of its answer. `stored`: all appends of a session's call are in the log. */
-type Remembered = { readonly ticket: Ticket } | { readonly answer: Answer } | "stored";
+type Remembered =
+  | { readonly ticket: Ticket }
+  | { readonly answer: Answer }
+  | { readonly expected: Expected }
+  | "stored";
 
 interface Window {
   readonly id: string;
@@ -33,14 +37,22 @@ export class RecentRequests {
     return window === this.#newer.id || window === this.#older.id;
   }
 
-  /** Whether this is the first copy of an append. Any later copy gets the answer of the first one. */
-  isFirstCopy(id: string, ticket: Ticket): boolean {
+  /**
+   * Whether this is the first copy of an append. Any later copy gets the answer of the first one. If that one has timed out
+   * before its commit, the later copy goes on with `awaitCommit`.
+   */
+  isFirstCopy(id: string, ticket: Ticket, awaitCommit: (expected: Expected) => void): boolean {
     const first = this.#find(id);
     if (typeof first !== "object") {
-      this.#remember(id, ticket, (answer) => (mayRunAgain(answer) ? null : { answer }));
+      this.#remember(id, ticket, (answer) => {
+        if (mayRunAgain(answer)) return null;
+        const expected = answer.kind === "failure" ? ticket.ifCommitted() : null;
+        return expected === null ? { answer } : { expected };
+      });
       return true;
     }
     if ("answer" in first) ticket.answer(first.answer);
+    else if ("expected" in first) awaitCommit(first.expected);
     else {
       ticket.ifLate = () => ({ kind: "failure", reason: "outcome-unknown", leader: null });
       first.ticket.atEnd((answer) => ticket.answer(answer));

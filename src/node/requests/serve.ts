@@ -23,7 +23,7 @@ import {
 } from "./context.ts";
 import { serveCommand, serveCommands, serveJoining } from "./serve-command.ts";
 import { serveQuery } from "./serve-query.ts";
-import { Ticket } from "./waiting.ts";
+import { type Expected, Ticket } from "./waiting.ts";
 
 /**
  * Starts the time limit of a request. Call `serve` when its turn comes.
@@ -185,7 +185,10 @@ function serveWrite(
 /** Whether no other copy of a command can have run. Otherwise this one gets its answer here. */
 function isFirstCopy(parts: MemberParts, { id, window }: CommandRequest, ticket: Ticket): boolean {
   if (id === undefined) return true;
-  if (window === undefined || parts.recent.accepts(window)) return parts.recent.isFirstCopy(id, ticket);
+  const awaitCommit = ({ index, term, answer }: Expected): void =>
+    awaitEntry(parts, index, term, answer, ticket);
+  if (window === undefined || parts.recent.accepts(window))
+    return parts.recent.isFirstCopy(id, ticket, awaitCommit);
   ticket.answer(failure(parts, "unknown-window"));
   return false;
 }
