@@ -1,5 +1,5 @@
 import { type Call, type Connection, type History, logPath, type Query } from "./connection.ts";
-import { isProblem, TimberlineError } from "./errors.ts";
+import { isProblem } from "./errors.ts";
 import type { Signalled } from "./options.ts";
 
 /** The conditions of an append, and what else it does. */
@@ -60,11 +60,11 @@ export interface Appended {
   readonly duplicate: boolean;
   /** The log is closed now. */
   readonly closed: boolean;
+  /** This append has created the log. A `duplicate` does not say so. */
+  readonly created?: true | undefined;
 }
 
 interface Sending extends AppendTerms, Pick<Call, "history" | "signal"> {
-  /** Called when the log did not exist, and was created. */
-  readonly onCreated?: (() => void) | undefined;
   /** Later batches may have other forms of records than this one, so a new log gets no media type. */
   readonly isMixed?: boolean | undefined;
 }
@@ -78,12 +78,13 @@ export async function appendBatch(
   log: string,
   records: readonly string[],
   producer: ProducerBatch,
-  { signal, history, onCreated, isMixed, ...terms }: Sending,
+  { signal, history, isMixed, ...terms }: Sending,
 ): Promise<Appended> {
+  const untyped = isMixed ? "untyped" : undefined;
   const call = {
     method: "POST",
     path: logPath(log, "records"),
-    query: apiTerms(terms),
+    query: { ...apiTerms(terms), create: connection.options.createsLogs === false ? false : untyped },
     headers: {
       "Content-Type": "application/json",
       "Producer-Id": producer.id,
@@ -106,28 +107,11 @@ export async function appendBatch(
   try {
     return await send();
   } catch (error) {
-    // The log was created meanwhile, maybe by another first append. No attempt was stored, so it is safe to send again.
+    // The log was created meanwhile. No attempt was stored, so it is safe to send again.
     if (isProblem(error, "overtaken")) return send();
-    const isMissing = isProblem(error, "log-not-found") && error.problem.deleted !== true;
-    // If the producer has stored batches, they were lost with the log. A new log would hide that.
-    if (!isMissing || producer.seq > 0 || connection.options.createsLogs === false) throw error;
-    const { detail: missing } = error.problem;
-    const json = !isMixed && hasOnlyJson(call.body) ? { content_type: "application/json" } : undefined;
-    await connection
-      .ask("PUT", logPath(log), { json, signal, isRepeatable: true })
-      .catch((refusal: unknown) => {
-        if (!isProblem(refusal, "forbidden")) throw refusal;
-        const detail = `${missing} To create it needs another token. ${refusal.problem.detail}`;
-        throw new TimberlineError({ kind: "log-not-found", status: 404, detail }, refusal);
-      });
-    onCreated?.();
-    return send();
+    throw error;
   }
 }
-
-/** Readers of Durable Streams get JSON values only from a log of that type. Texts and bytes have no media type. */
-const hasOnlyJson = (body: string): boolean =>
-  (JSON.parse(body) as { readonly records: readonly object[] }).records.every((record) => "json" in record);
 
 /** A batch's number among its producer's batches. A log recognizes a retry by it. */
 export interface ProducerBatch {

@@ -20,7 +20,7 @@ export const logProblems = {
     status: 404,
     title: "There is no such log",
     description:
-      "Create it with PUT /v1/logs/{log}. If it was deleted, the answer to a write has `deleted: true`. Nothing was written.",
+      "Create it with PUT /v1/logs/{log}. If it was deleted, the answer to a write has `deleted: true`, and no append creates it again. Nothing was written.",
   },
   "source-not-found": {
     status: 404,

@@ -14,7 +14,8 @@ import {
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { Altered, Appended, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
-import { isRenewalDue, plainAppend } from "./state.ts";
+import { type Home, slotToStore } from "./slot.ts";
+import { isRenewalDue, plainAppend, plainState } from "./state.ts";
 import {
   type AppendCommand,
   type AppendEntry,
@@ -40,6 +41,29 @@ export function decideAppend(command: AppendCommand, subject: Subject): Decision
   if (verdict !== null) return answer(verdict);
   const unmet = unmetCondition(command, subject);
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
+}
+
+/** Creates a log and stores its first batch, in one entry. For when an append may do that, see `autoCreates`. */
+export function decideFirstAppend(command: AppendCommand, now: number, home: Home): Decision {
+  const tooLarge = batchRefusal(command);
+  if (tooLarge !== null) return refuse(tooLarge);
+  const { name, count, records, producer, writerSeq, closes } = command;
+  const place = { start: toSeq(0), bytes: 0, timestamp: now };
+  const state: LogState = {
+    ...plainState(place.start, now),
+    ...slotToStore(name, home),
+    ...(closes && { closed: true, closedBy: producer }),
+    contentType: command.creates === "typed" ? command.contentType : null,
+    writerSeq,
+    isAutoCreated: true,
+  };
+  return propose(
+    { kind: "create", name, ...place, state, batch: { count, records }, producer },
+    (index, term) => ({
+      ...appended({ ...place, count }, index, term, producer?.seq ?? null, closes),
+      created: true,
+    }),
+  );
 }
 
 /** The first of the append's conditions that does not hold. */

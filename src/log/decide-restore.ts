@@ -90,8 +90,8 @@ function begin(
   const state =
     step.fork === null ? { ...own, ...slotToStore(name, home) } : forked(own, step.fork, from, view, home);
   if ("reason" in state) return refuse(state);
-  const entry = { kind: "create", name, start, bytes: 0, timestamp: createdAt, state, batch: null } as const;
-  return proposed(entry, start);
+  const empty = { bytes: 0, batch: null, producer: null };
+  return proposed({ kind: "create", name, start, timestamp: createdAt, state, ...empty }, start);
 }
 
 /** The state of a fork. It has the gaps of its source. */

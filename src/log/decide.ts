@@ -3,6 +3,7 @@ import {
   decideAppend,
   decideClose,
   decideFence,
+  decideFirstAppend,
   decideRenew,
   decideTrim,
   predatesProducer,
@@ -29,7 +30,7 @@ import {
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
 import { everywhere, type Home, holds, movedTo, slotOfLife, slotToStore } from "./slot.ts";
-import { isExpired, isIncomplete, isOver, plainState } from "./state.ts";
+import { isExpired, isIncomplete, isOver, mayAutoCreate, plainState } from "./state.ts";
 import {
   type Command,
   type CreateCommand,
@@ -74,6 +75,8 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   if (beganAt >= now || command.kind === "renew") return false;
   const life = view.life(command.name);
   if (life === null || (command.kind === "restore" && command.step.kind !== "begin")) return false;
+  // First appends race each other. The name had no earlier life, so the losers were meant for this one too.
+  if (life.state.isAutoCreated && mayAutoCreate(command)) return false;
   // The clock of an earlier leader may have been ahead.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
   if (command.kind === "document" && isNewer(view.documentChangedAt(life.id, command.key))) return true;
@@ -103,11 +106,16 @@ function decideAtOnce(command: Command, view: LogView, times: Times, home: Home)
   if (slot !== null) return refuse({ reason: "moved", slot });
   if (command.kind === "create") return decideCreate(command, life, view, times, home);
   if (command.kind === "restore") return decideRestore(command, view, now, home);
-  if (life === null) return refuse({ reason: "log-not-found" });
+  if (life === null) return decideNewName(command, now, home);
   const subject = { life, tail: view.tail(life.id), view, now };
   if (life.deleted) return refuse(absence(subject));
   if (!isExpired(life.state, subject.tail, now)) return decideOn(command, subject);
   return command.kind === "renew" ? expire(subject) : refuse(absence(subject));
+}
+
+function decideNewName(command: Command, now: number, home: Home): Decision {
+  if (command.kind === "append" && mayAutoCreate(command)) return decideFirstAppend(command, now, home);
+  return refuse({ reason: "log-not-found" });
 }
 
 function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, subject: Subject): Decision {
@@ -263,7 +271,16 @@ function forkRefusal({ state: { earliest } }: Life, tail: Seq, first: number, la
 function begin({ name, batch, closed }: CreateCommand, fresh: LogState): Decision {
   const { start, createdAt: timestamp } = fresh;
   const state = { ...fresh, closed };
-  const entry: CreateEntry = { kind: "create", name, start, bytes: 0, timestamp, state, batch };
+  const entry: CreateEntry = {
+    kind: "create",
+    name,
+    start,
+    bytes: 0,
+    timestamp,
+    state,
+    batch,
+    producer: null,
+  };
   const tail = toSeq(start + (batch?.count ?? 0));
   const bytes = batch?.records.length ?? 0;
   return propose(entry, () => ({ kind: "created", fresh: true, tail, bytes, timestamp, state }));

@@ -48,7 +48,13 @@ const place = { log: toRaftIndex, start: toPosition, bytes: toNatural };
 
 /** The fields after an entry's tag and timestamp. A batch follows them. Appends are the hot path, and are coded by hand. */
 const codecs = {
-  create: tuple({ name: toText, start: toPosition, bytes: toNatural, state }),
+  create: tuple({
+    name: toText,
+    start: toPosition,
+    bytes: toNatural,
+    state,
+    producer: nullable(producerCodec),
+  }),
   delete: tuple({ name: toText, ...place, state }),
   alter: tuple({ name: toText, ...place, trims: toBoolean, state, producer: nullable(producerCodec) }),
   document: tuple({ ...place, key: toText, value: nullable(toBytes) }),
@@ -109,7 +115,7 @@ function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly 
       };
     }
     case "create":
-      return { kind, timestamp, ...codecs.create.read(fields), batch: toBatch(fields.slice(4)) };
+      return { kind, timestamp, ...codecs.create.read(fields), batch: toBatch(fields.slice(5)) };
     case "alter":
       return { kind, timestamp, ...codecs.alter.read(fields), batch: toBatch(fields.slice(7)) };
     case "delete":

@@ -71,6 +71,8 @@ export interface Appended {
   readonly producerSeq: number | null;
   /** Whether the log is closed now. */
   readonly closed: boolean;
+  /** This attempt has created the log. */
+  readonly created?: true;
 }
 
 /** The log was trimmed, closed, fenced or renewed, or nothing had to change. */

@@ -26,7 +26,7 @@ const forkCodec = tuple<Fork>({
 });
 
 /** Most logs never change their state, and three timestamps would almost double its size. Null: all three are `createdAt`. */
-type StoredState = Omit<LogState, "changedAt" | "slot" | "isPublic" | "fencedAt"> & {
+type StoredState = Omit<LogState, "changedAt" | "slot" | "isPublic" | "fencedAt" | "isAutoCreated"> & {
   changedAt: ChangeTimes | null;
 };
 
@@ -53,15 +53,15 @@ const stateCodec = tuple<StoredState>({
 
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
-/** The place of a state's slot, which `isPublic` and `fencedAt` follow. Few states have these, so they are stored only if they are needed. */
+/** The place of a state's slot, which the other optional fields follow. They are stored only if they are needed. */
 const slotAt = 18;
 
 /** A log's state, as stored in its rows. */
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
-  const { slot = null, isPublic, fencedAt = null } = state;
-  const rare = [slot, isPublic || null, fencedAt && fencedAtCodec.write(fencedAt)];
+  const { slot = null, isPublic, fencedAt = null, isAutoCreated = null } = state;
+  const rare = [slot, isPublic || null, fencedAt && fencedAtCodec.write(fencedAt), isAutoCreated];
   return pack([...fields, ...rare.slice(0, rare.findLastIndex((field) => field !== null) + 1)]);
 }
 
@@ -69,9 +69,10 @@ export function encodeLogState(state: LogState): Uint8Array {
 export function decodeLogState(bytes: Uint8Array): LogState {
   const fields = unpack(bytes);
   const state = stateCodec.read(fields);
-  const [slot = null, isPublic = null, fencedAt = null] = fields.slice(slotAt);
+  const [slot = null, isPublic = null, fencedAt = null, isAutoCreated = null] = fields.slice(slotAt);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
   if (isPublic !== null) Object.assign(state, { isPublic: toBoolean(isPublic) });
+  if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, { changedAt: changedAt ?? { life: at, fencingToken: at, settings: at } });

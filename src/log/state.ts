@@ -92,7 +92,7 @@ export function createCommand(name: string, parts: CreateParts = {}): CreateComm
 }
 
 /** The options of an append that asks for nothing but to store its records. */
-export const plainAppend: Required<AppendParts> = {
+export const plainAppend: Required<Omit<AppendParts, "creates">> = {
   expectedSeq: null,
   producer: null,
   fencingToken: null,
@@ -109,6 +109,20 @@ export function appendCommand(
 ): AppendCommand {
   return { kind: "append", name, count, records, ...plainAppend, ...parts };
 }
+
+/** Whether a command is an append that may create its log, and expects no earlier records. */
+export function mayAutoCreate(command: Command): boolean {
+  if (command.kind !== "append" || command.creates === undefined) return false;
+  const { producer, expectedSeq, fencingToken } = command;
+  return (producer?.seq ?? 0) === 0 && (expectedSeq ?? 0) === 0 && fencingToken === null;
+}
+
+/**
+ * Whether a command is an append that creates its log. A deleted or expired log stays so: its producers are forgotten, and a client's
+ * retry is a new request, so nothing could tell that retry from a first attempt.
+ */
+export const autoCreates = (command: Command, view: LogView): boolean =>
+  mayAutoCreate(command) && view.life(command.name) === null;
 
 /** The name of the source, if the command begins a fork. */
 export function sourceOf(command: Command): string | undefined {

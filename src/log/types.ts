@@ -78,6 +78,8 @@ export interface LogState extends Settings {
   readonly slot?: number;
   /** Absent if no fence has changed the token since the log was created or restored. */
   readonly fencedAt?: FencedAt;
+  /** An append has created this life, so its name had no earlier one. */
+  readonly isAutoCreated?: true;
 }
 
 /** The log at the moment when its fencing token took effect. A repeated fence answers with this. */
@@ -200,6 +202,11 @@ export interface AppendCommand extends Batch {
   readonly writerSeq: string | null;
   /** Close the log with this batch. */
   readonly closes: boolean;
+  /**
+   * Create the log if its name was never used, unless the append expects earlier records. `typed`: the log gets `contentType`.
+   * Sessions must not set this (see `askedFor`).
+   */
+  readonly creates?: "typed" | "untyped";
   /** A session has sent this batch right behind its producer's batch 0, so the two are of one numbering. No client can set it. */
   readonly followsFirstBatch?: true;
 }
@@ -352,6 +359,7 @@ export type FinalState = Omit<
   | "changedAt"
   | "slot"
   | "fencedAt"
+  | "isAutoCreated"
 >;
 
 /** A replicated entry: a command after the leader has decided everything that could differ between nodes. */
@@ -372,6 +380,8 @@ export interface CreateEntry extends EntryBase {
   readonly name: string;
   readonly state: LogState;
   readonly batch: Batch | null;
+  /** The producer of `batch`. */
+  readonly producer: ProducerTuple | null;
 }
 
 export interface AppendEntry extends EntryBase, Batch {

@@ -56,7 +56,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
   const kind = logged.kind === "alter" && logged.trims ? "trim" : logged.kind;
   const batch = batchOf(logged);
   const { name = null, state = null } = logged.kind === "append" || logged.kind === "document" ? {} : logged;
-  const producer = logged.kind === "append" || logged.kind === "alter" ? logged.producer : null;
+  const producer = "producer" in logged ? logged.producer : null;
   const document = logged.kind === "document" ? logged : null;
   return {
     kind,

@@ -144,6 +144,7 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
     archived: ___,
     changedAt: ____,
     fencedAt: _____,
+    isAutoCreated: ______,
     ...rest
   } = state;
   const described = archive.ask({ kind: "describe", name: it }, everything);

@@ -63,6 +63,15 @@ function consumerOf(storage: Storage, name: string): unknown {
   return document && decodeConsumer(document.value);
 }
 
+it("a restored log knows the producer whose batch created it", async () => {
+  const [storage, copy] = [begun(memoryStorage()), begun(memoryStorage())];
+  const first = appendTo("a", { creates: "typed", fill: 7, producer: { id: "p", epoch: 0, seq: 0 } });
+  run(storage, [first]);
+  take(copy, await stepsFrom(await backUp(new SmallArchive(storage))));
+  run(copy, [{ ...first, records: appendTo("a", { fill: 8 }).records }]);
+  expect(recordsOf(copy, "a")).toEqual({ 0: 7 });
+});
+
 describe("one log of a backup", () => {
   const one = (from: string, name: string) => (contents: Contents) => {
     const selection = oneLog(contents, from, name);

@@ -214,6 +214,7 @@ describe("append and read", () => {
   test("--close with a condition closes the log only if the condition holds", async () => {
     const close = (input: string, seq: string) =>
       program.pipe(input, "append", "guarded", "--close", "--expected-seq", seq);
+    await program.run("logs", "create", "guarded");
     expect(await close("one\n", "1")).toMatchObject({ code: 3 });
     expect(await close("", "1")).toMatchObject({ code: 1, stderr: expect.stringContaining("stays open") });
     expect(await described("guarded")).toMatchObject({ tail: 0, closed: false });
@@ -291,9 +292,11 @@ describe("append and read", () => {
 });
 
 test("an address that does not answer is given up at once; one that did is tried again", async () => {
+  let requests = 0;
   const server = createServer((request, response) => {
-    if (request.method === "PUT") request.socket.destroy();
-    else response.writeHead(404).end('{"type":"/problems/log-not-found","detail":"There is no log a."}');
+    requests += 1;
+    if (requests > 1) request.socket.destroy();
+    else response.writeHead(409).end('{"type":"/problems/overtaken","detail":"Something newer happened."}');
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;

@@ -118,20 +118,6 @@ describe("an append", () => {
     await expect(unknown).rejects.toBeInstanceOf(OutcomeUnknownError);
   });
 
-  it("says that there is no log if its token can't create it", async () => {
-    const forbidden = problem("forbidden", 403, { detail: 'The token does not allow "admin".' });
-    const { log } = clientOf([
-      problem("log-not-found", 404, { detail: "There is no log orders." }),
-      forbidden,
-    ]);
-    await expect(log.append({ json: 1 })).rejects.toMatchObject({
-      problem: {
-        kind: "log-not-found",
-        detail: 'There is no log orders. To create it needs another token. The token does not allow "admin".',
-      },
-    });
-  });
-
   it("reports a conflict with the actual tail", async () => {
     const mismatch = problem("sequence-mismatch", 412, { expected_seq: 3, tail: 5, fencing_token: null });
     const { log } = clientOf([mismatch]);

@@ -102,6 +102,7 @@ export class Model {
   }
 
   #change(operation: Exclude<Operation, { kind: "create" | "create stream" | "fork" }>): Expected {
+    if (!this.logs.has(operation.name) && mayCreate(operation)) this.#begin(operation.name, null, []);
     const log = this.logs.get(operation.name);
     if (log === undefined || (log.deleted && !isHeld(log))) return { status: 404 };
     if (log.deleted) return { status: 410 };
@@ -124,6 +125,12 @@ export class Model {
         return { status: 204 };
     }
   }
+}
+
+/** Whether it is a native append that expects no earlier records. */
+function mayCreate(operation: Operation): boolean {
+  if (operation.kind === "append") return operation.expectedSeq !== "wrong";
+  return operation.kind === "produce" && operation.face === "native" && operation.seq === 0;
 }
 
 const recordsOf = (type: string, texts: readonly string[]): ModelRecord[] =>

@@ -49,12 +49,13 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
 
 const fenced = fc.option(fc.record({ tail: seq, earliest: seq, closed: fc.boolean() }), { freq: 2 });
 
-const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean(), fenced).map(
-  ([rest, slot, isPublic, fencedAt]): LogState => ({
+const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean(), fenced, fc.boolean()).map(
+  ([rest, slot, isPublic, fencedAt, isAutoCreated]): LogState => ({
     ...rest,
     ...(slot !== null && { slot }),
     ...(isPublic && { isPublic }),
     ...(fencedAt && { fencedAt }),
+    ...(isAutoCreated && { isAutoCreated }),
   }),
 );
 
@@ -65,7 +66,14 @@ const volume = fc.record({
 });
 
 const anyEntry: fc.Arbitrary<LogEntry> = fc.oneof(
-  fc.record({ kind: fc.constant("create"), ...base, name: text, state, batch: fc.option(fc.record(batch)) }),
+  fc.record({
+    kind: fc.constant("create"),
+    ...base,
+    name: text,
+    state,
+    producer,
+    batch: fc.option(fc.record(batch)),
+  }),
   fc.record({ kind: fc.constant("append"), ...base, log: index, producer, ...batch }),
   fc.record({ kind: fc.constant("delete"), ...base, name: text, log: index, state }),
   fc.record({

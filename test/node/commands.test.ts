@@ -132,6 +132,24 @@ describe("appends that arrive while the disk writes", () => {
     );
   });
 
+  it("share one entry after the one that creates their log, and lend nobody the right to create it", () => {
+    const leader = new Leader([1]);
+    leader.run(create);
+    leader.ask(append());
+    const { lastIndex = 0 } = leader.node.status() ?? {};
+    const [plain, creating] = [appendTo("b"), appendTo("b", { creates: "typed" })];
+    const answers = [plain, creating, creating, plain].map((command) =>
+      leader.ask({ kind: "command", command }),
+    );
+    leader.host.flush();
+    expect(answers.map(([answer]) => answer)).toMatchObject([
+      { outcome: { refusal: { reason: "log-not-found" } } },
+      { outcome: { start: 0, index: lastIndex + 1, created: true } },
+      { outcome: { start: 1, index: lastIndex + 2 } },
+      { outcome: { start: 2, index: lastIndex + 2 } },
+    ]);
+  });
+
   it("are all refused if the log refuses one", () => {
     const leader = new Leader([1]);
     leader.run(create);

@@ -235,6 +235,14 @@ describe("the limits of a tenant", () => {
     expect(node.send(createCommand("a/x/2"), "a/x/")).toBe("created");
   });
 
+  it("count a log that an append creates, and see the room that a deletion makes", () => {
+    const node = new Shared();
+    const append = (name: string) => node.send(appendTo(name, { creates: "typed" }), "n/", { logs: 1 });
+    expect(["n/1", "n/2", "n/1"].map(append)).toEqual(["appended", "logs-limit", "appended"]);
+    node.send({ kind: "delete", name: "n/1" });
+    expect(append("n/2")).toBe("appended");
+  });
+
   it("let the appends of one second come at once, and answer a retry of a stored batch", () => {
     const node = new Shared();
     const append = (seq: number) =>

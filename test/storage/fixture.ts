@@ -73,7 +73,16 @@ export function forkOf(sourceName: string, name: string, at: number | null = nul
 /** The entry that opens a plain log. */
 export function madeLog(name: string, start: number, timestamp: number): CreateEntry {
   const state = plainState(toSeq(start), timestamp);
-  return { kind: "create", name, start: toSeq(start), bytes: 0, timestamp, state, batch: null };
+  return {
+    kind: "create",
+    name,
+    start: toSeq(start),
+    bytes: 0,
+    timestamp,
+    state,
+    batch: null,
+    producer: null,
+  };
 }
 
 /** An entry that changes a log. */

@@ -64,7 +64,9 @@ const anyChange: fc.Arbitrary<Command> = fc.oneof(
     weight: 1,
     arbitrary: fc
       .tuple(name, fc.constantFrom("1", "2", "3"), fc.option(tuple))
-      .map(([name, writerSeq, producer]) => appendTo(name, { count: 2, writerSeq, producer })),
+      .map(([name, writerSeq, producer]) =>
+        appendTo(name, { count: 2, writerSeq, producer, creates: "typed" }),
+      ),
   },
   {
     weight: 1,
@@ -179,7 +181,10 @@ function commandOf(step: Extract<Step, { name: string }>): Command {
     case "append":
       return appendTo(step.name, { count: step.count, bytes: step.bytes });
     case "produce":
-      return appendTo(step.name, { producer: { id: step.id, epoch: step.epoch, seq: step.seq } });
+      return appendTo(step.name, {
+        producer: { id: step.id, epoch: step.epoch, seq: step.seq },
+        creates: "typed",
+      });
     default:
       return step.kind === "create" ? createCommand(step.name) : { kind: "delete", name: step.name };
   }

@@ -1,3 +1,4 @@
+import { allows } from "../../http/auth/auth.ts";
 import { mediaTypes } from "../../http/media-type.ts";
 import {
   fencingToken,
@@ -6,13 +7,16 @@ import {
   producerHeaders,
   producerOf,
 } from "../../http/parameters.ts";
+import { Problem } from "../../http/problem.ts";
 import { batchInput, readBatch } from "../../http/records-in/append-body.ts";
 import { recordInput } from "../../http/records-in/record-input.ts";
 import { appendedJson, appendOutput } from "../../http/records-out/schemas.ts";
 import { invalidParameter } from "../../http/validation.ts";
 import * as z from "../../http/zod.ts";
+import type { Refusal } from "../../log/outcome.ts";
 import { appendCommand } from "../../log/state.ts";
 import { binary, json, noWrite, queryWith, route } from "../../routing/api-route.ts";
+import { refusalProblem } from "../../routing/refusal.ts";
 import { carryOut } from "../../routing/visit.ts";
 
 const appendQuery = queryWith({
@@ -22,6 +26,11 @@ const appendQuery = queryWith({
     .enum(["true", "false"])
     .default("false")
     .openapi({ description: "Close the log with this batch. That can't be undone.", default: "false" }),
+  create: z.enum(["true", "false", "untyped"]).default("true").openapi({
+    description:
+      "Whether this append may create the log. With `untyped`, a new log gets no media type, so it takes records of all forms.",
+    default: "true",
+  }),
 });
 
 const appendHeaders = z.object({
@@ -35,9 +44,24 @@ const appendHeaders = z.object({
   ...producerHeaders,
 });
 
+/** What each value of the parameter `create` adds to the command. */
+const creations = { true: { creates: "typed" }, untyped: { creates: "untyped" }, false: {} } as const;
+
+/** As `refusalProblem`, but says why a missing log was not created. */
+function refusalWithoutAdmin(refusal: Refusal, log: string): Problem {
+  const problem = refusalProblem(refusal, log);
+  if (refusal.reason !== "log-not-found" || refusal.deleted) return problem;
+  return new Problem(
+    problem.kind,
+    `${problem.message} The token does not allow "admin", so it can't create the log.`,
+  );
+}
+
 /** `POST …/logs/{log}/records`. */
 export const appendRecords = route({
   summary: "Append records, all or none",
+  description:
+    "The first append to a new name creates the log, if the token also allows `admin`. If all its records are JSON values, the log gets the type `application/json`. An append that expects earlier records creates no log, and no append brings a deleted log back.",
   allows: "append",
   problems: [
     ...noWrite,
@@ -67,7 +91,7 @@ export const appendRecords = route({
     },
   },
   responses: { 200: json("The records are committed.", appendOutput) },
-  async handle({ c, params: { log: name }, query, headers, visit }) {
+  async handle({ c, params: { log: name }, query, headers, grant, visit }) {
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)
       throw invalidParameter("header", "if-match", "has the same meaning as expected_seq: give one");
@@ -78,7 +102,10 @@ export const appendRecords = route({
       closes: query.close === "true",
     };
     const { contentType, ...batch } = await readBatch(c.req.raw);
-    const command = appendCommand(name, batch, { ...conditions, contentType });
-    return c.json(appendedJson(await carryOut(await visit(), command)));
+    const isAdmin = allows(grant, "admin", name);
+    const creation = creations[isAdmin ? query.create : "false"];
+    const command = appendCommand(name, batch, { ...conditions, ...creation, contentType });
+    const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
+    return c.json(appendedJson(await carryOut(await visit(), command, explain)));
   },
 });

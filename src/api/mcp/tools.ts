@@ -89,7 +89,7 @@ const tools = new Map(
     append_records: tool({
       needs: "append",
       description:
-        "Appends records to a log that exists. They can't be changed later. If the outcome is unknown, repeat the call with exactly the same arguments: the records are stored once.",
+        "Appends records to a log. If your token may create logs, a new name creates one. Records can't be changed later. If the outcome is unknown, repeat the call with exactly the same arguments: the records are stored once.",
       input: z.strictObject({
         log,
         records: recordsInput,

@@ -98,10 +98,11 @@ async function appendOnce(
   batch: ProducerBatch,
   target: AppendTarget,
 ): Promise<Place> {
-  const { connection, log, id, ...options } = target;
+  const { connection, log, id, onCreated, ...options } = target;
   try {
     const place = await appendBatch(connection, log, records, batch, options);
-    const { start, end, duplicate } = place;
+    const { start, end, duplicate, created } = place;
+    if (created) onCreated?.();
     // A duplicate gets the positions of the first attempt, which may have had other records.
     if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
       throw new Failure(

@@ -17,12 +17,16 @@ export const appendOutput = z
     timestamp: z.int().describe("The time of the records, ms since the epoch."),
     duplicate: z.boolean().describe("The batch was there already: these are its positions."),
     closed: z.boolean().describe("The log is closed now."),
+    created: z
+      .literal(true)
+      .optional()
+      .describe("This append has created the log. A duplicate does not say so."),
   })
   .openapi("Appended", { example: appendedExample });
 
 export function appendedJson(appended: Appended): z.infer<typeof appendOutput> {
-  const { start, end, tail, index, term, timestamp, duplicate, closed } = appended;
-  return { start, end, tail, index, term, timestamp, duplicate, closed };
+  const { start, end, tail, index, term, timestamp, duplicate, closed, created } = appended;
+  return { start, end, tail, index, term, timestamp, duplicate, closed, ...(created && { created }) };
 }
 
 /** A record in JSON, in the form in which it was sent. */

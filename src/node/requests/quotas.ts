@@ -17,6 +17,7 @@ import {
   TENANTS_LOG,
 } from "../../log/limits.ts";
 import { allSlots, hasSlot, holds, slotOf } from "../../log/slot.ts";
+import { autoCreates } from "../../log/state.ts";
 import { type Command, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
 import { firstNeeded, type LogView } from "../../log/view.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -98,7 +99,7 @@ export class Quotas {
     const stored = this.#stored.get(tenant) ?? storedQuotas(tenant, this.#view);
     this.#stored.set(tenant, stored);
     const quotas = limits === undefined ? stored : [...stored, { prefix: tenant, ...limits }];
-    return quotas.every((quota) => this.#count(quota, tenant, growthMax(commands), seenIndex))
+    return quotas.every((quota) => this.#count(quota, tenant, growthMax(commands, this.#view), seenIndex))
       ? quotas
       : "counting";
   }
@@ -219,8 +220,10 @@ const mayGrow = ({ kind, name }: Command): boolean =>
   ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || keyPrefixes.has(name);
 
 /** The most that commands can add. */
-function growthMax(commands: readonly Command[]): Usage {
-  const logs = commands.filter(({ kind }) => kind === "create" || kind === "restore").length;
+function growthMax(commands: readonly Command[], view: LogView): Usage {
+  const logs = commands.filter(
+    (one) => one.kind === "create" || one.kind === "restore" || autoCreates(one, view),
+  ).length;
   return { logs, bytes: commands.reduce((sum, command) => sum + ITEM_BYTES + payloadBytes(command), 0) };
 }
 

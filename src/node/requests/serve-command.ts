@@ -6,6 +6,7 @@ import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
 import { formatOf } from "../../log/format-of.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
 import { isRefused, type Outcome } from "../../log/outcome.ts";
+import { autoCreates } from "../../log/state.ts";
 import type { Command, LogEntry } from "../../log/types.ts";
 import { lowered } from "../../soft-invariant.ts";
 import { answerTo } from "../../transport/answers.ts";
@@ -42,10 +43,12 @@ export function serveCommand(
   const now = parts.host.now();
   const began = beganAt ?? now;
   // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its own.
+  // So does one that creates its log: the others of a joint may have no right to do that.
   if (
     command.kind === "append" &&
     quotas.length === 0 &&
     canJoin(command) &&
+    !autoCreates(command, parts.logs) &&
     !isOvertaken(command, parts.logs, now, began)
   ) {
     parts.joining.push({ command, caller });

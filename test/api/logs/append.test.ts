@@ -134,10 +134,6 @@ describe("an append", () => {
     expect((await api.append("a", '{"records":[{"data":"a"}],"records":[]}')).status).toBe(400);
     expect((await api.read("a")).json.records).toEqual([]);
   });
-
-  test("is refused where there is no log", async () => {
-    expect(await api.appendRecords("none", data)).toMatchObject(problem(404, "log-not-found"));
-  });
 });
 
 describe("framed records", () => {

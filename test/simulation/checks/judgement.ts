@@ -28,7 +28,7 @@ export function judge(
   for (const machine of members) if (machine.storage.isClean === true) requireLiveRows(machine, oracle);
   for (const history of histories.all()) judgeHistory(replay, history);
   judgeBatches(replay, histories.all(), marks);
-  judgeLateness(replay, histories.began);
+  judgeLateness(replay, histories);
 }
 
 /** A compacted log holds exactly the rows that may still be needed: so storage is bounded by what is alive. */

@@ -93,6 +93,7 @@ export class Replay {
   #create(index: Index, { name, start, state, timestamp }: CreateEntry, madeAt: number): ReplayedLife {
     const lives = this.names.get(name) ?? [];
     const old = lives.at(-1) ?? null;
+    require(old === null || !state.isAutoCreated, "replay", () => `the append ${index} brings ${name} back`);
     if (old !== null) requireOver(old, index, madeAt);
     const source = this.#sourceOf(index, state.fork?.source ?? null, madeAt);
     const beyond = Math.max(0, ...lives.map(({ tail }) => tail));

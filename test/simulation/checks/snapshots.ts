@@ -11,8 +11,9 @@ import { require } from "./finding.ts";
 /** What compaction may leave of a batch: the batch without a replaced state, and a producer's trimmed batch without its records. */
 function reducedForms({ index, term, kind, data }: Entry): readonly Entry[] {
   const logged = kind === "command" ? decodeLogEntry(data) : null;
-  if (logged?.kind !== "append" && logged?.kind !== "alter") return [];
-  const { log, start, bytes, timestamp, producer } = logged;
+  if (logged === null || !("producer" in logged)) return [];
+  const log = logged.kind === "create" ? index : logged.log;
+  const { start, bytes, timestamp, producer } = logged;
   const batch = batchOf(logged);
   if (batch === null) return [];
   const { count, records } = batch;

@@ -63,15 +63,17 @@ export function judgeBatches(replay: Replay, histories: readonly LogHistory[], m
 }
 
 /** No command takes effect on a life of a log, nor undoes a change of it, that is newer than the command. */
-export function judgeLateness(replay: Replay, began: Histories["began"]): void {
+export function judgeLateness(replay: Replay, { began, firstAppends }: Histories): void {
   for (const life of [...replay.names.values()].flat()) {
     const requireNewer = (key: number | string | null, changedAt = life.madeAt): void => {
       const beganAt = key === null ? undefined : began.get(key);
       require(beganAt === undefined || beganAt >= changedAt, "nothing comes back", () =>
         `${key} of ${beganAt} came to ${life.name} after a change of ${changedAt}`);
     };
-    for (const { index } of life.batches)
-      for (const record of replay.batches.get(index)?.records ?? []) requireNewer(record);
+    // First appends do not overtake each other.
+    const isRival = (record: number) => life.state.isAutoCreated && firstAppends.has(record);
+    const records = life.batches.flatMap(({ index }) => replay.batches.get(index)?.records ?? []);
+    for (const record of records.filter((one) => !isRival(one))) requireNewer(record);
     for (const changes of [life.fences, life.retentions])
       for (const [at, { value }] of changes.entries()) requireNewer(value, changes[at - 1]?.madeAt);
   }

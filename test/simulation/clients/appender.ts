@@ -6,24 +6,6 @@ import { Client, type Ground, isDefinite, outcomeOf, unexpected } from "./client
 import type { LogHistory, OpenAppend } from "./history.ts";
 import { encodeBatch } from "./payload.ts";
 
-/** Creates a log. Every client does so before it uses one. */
-export function createLog(
-  ask: (done: (answer: Answer | null) => void) => void,
-  ground: Ground,
-  log: LogHistory,
-  then: (isThere: boolean) => void,
-): void {
-  const invoked = ground.histories.tick();
-  ask((answer) => {
-    if (answer?.kind === "outcome" && answer.outcome.kind === "created") {
-      ground.histories.sawTail(log, invoked, answer.outcome.tail);
-      then(true);
-    } else {
-      then(false);
-    }
-  });
-}
-
 /** Appends without a producer, and without retries. Some appends have a condition. */
 export class Appender extends Client {
   readonly #log: LogHistory;
@@ -42,10 +24,13 @@ export class Appender extends Client {
 
   #create(): void {
     const { name } = this.#log;
-    const ask = (done: (answer: Answer | null) => void): void =>
-      this.ask({ kind: "command", command: createCommand(name) }, done);
-    createLog(ask, this.ground, this.#log, (isThere) => {
-      this.#isThere = isThere;
+    const { histories } = this.ground;
+    const invoked = histories.tick();
+    this.ask({ kind: "command", command: createCommand(name) }, (answer) => {
+      if (answer?.kind === "outcome" && answer.outcome.kind === "created") {
+        histories.sawTail(this.#log, invoked, answer.outcome.tail);
+        this.#isThere = true;
+      }
       this.start();
     });
   }

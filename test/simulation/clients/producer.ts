@@ -1,9 +1,8 @@
 import type { Appended, Refusal } from "../../../src/log/outcome.ts";
-import { appendCommand, createCommand } from "../../../src/log/state.ts";
+import { appendCommand } from "../../../src/log/state.ts";
 import type { AppendCommand } from "../../../src/log/types.ts";
 import type { Answer } from "../../../src/transport/protocol.ts";
 import { require } from "../checks/finding.ts";
-import { createLog } from "./appender.ts";
 import { Client, type Ground, isDefinite, outcomeOf, unexpected } from "./client.ts";
 import type { LogHistory, OpenAppend } from "./history.ts";
 import { encodeBatch } from "./payload.ts";
@@ -21,11 +20,10 @@ interface Delivery {
 /** A batch is given up after this many attempts; the producer then goes on in a new epoch. */
 const attemptsMax = 12;
 
-/** Appends exactly once: tries each batch again, at any node and sometimes at two, until it is acknowledged. */
+/** Appends exactly once: tries each batch again, at any node and sometimes at two, until it is acknowledged. Its first batch may create the log. */
 export class Producer extends Client {
   readonly #log: LogHistory;
   readonly #id: string;
-  #isThere = false;
   #epoch = 0;
   #seq = 0;
 
@@ -36,20 +34,6 @@ export class Producer extends Client {
   }
 
   protected act(): void {
-    if (this.#isThere) this.#deliver();
-    else this.#create();
-  }
-
-  #create(): void {
-    const ask = (done: (answer: Answer | null) => void): void =>
-      this.ask({ kind: "command", command: createCommand(this.#log.name) }, done);
-    createLog(ask, this.ground, this.#log, (isThere) => {
-      this.#isThere = isThere;
-      this.start();
-    });
-  }
-
-  #deliver(): void {
     const { histories, world } = this.ground;
     const { random, plan } = world;
     const records = histories.newRecords(random.between(1, plan.clients.batchMax));
@@ -59,7 +43,12 @@ export class Producer extends Client {
     const batch = { count: records.length, records: encodeBatch(records, random) };
     // Such an append also changes the state of the log.
     const writerSeq = this.#seq % 4 === 1 ? String(histories.tick()).padStart(12, "0") : null;
-    const command = appendCommand(this.#log.name, batch, { expectedSeq, producer, writerSeq });
+    const command = appendCommand(this.#log.name, batch, {
+      expectedSeq,
+      producer,
+      writerSeq,
+      creates: "typed",
+    });
     this.#attempt({ append, command, uncertain: 0, attempts: 0, isOver: false });
   }
 

@@ -59,9 +59,13 @@ abstract class Client {
     return this.#isolates[world.random.chance(0.1) ? 1 : 0] as Isolate;
   }
 
+  protected anySteady(): LogHistory {
+    return this.ground.histories.log(`log-steady-${this.ground.world.random.below(steadyLogs)}`);
+  }
+
   /** A steady log that exists. Null: it may not exist yet. */
   protected async steady(): Promise<LogHistory | null> {
-    const log = this.ground.histories.log(`log-steady-${this.ground.world.random.below(steadyLogs)}`);
+    const log = this.anySteady();
     if (log.isThere) return log;
     const outcome = await this.isolate.command(createCommand(log.name));
     log.isThere ||= outcome.kind === "created";
@@ -86,13 +90,12 @@ class Producer extends Client {
 
   protected async act(): Promise<void> {
     const { histories, world } = this.ground;
-    const log = await this.steady();
-    if (log === null) return;
+    const log = this.anySteady();
     let batch = this.#last.get(log.name);
     if (batch === undefined || (batch.append.outcome === "acknowledged" && world.random.chance(0.8))) {
       const drawn = this.draw();
       const producer = { id: this.id, epoch: 0, seq: (batch?.command.producer?.seq ?? -1) + 1 };
-      const command = appendCommand(log.name, drawn, { producer });
+      const command = appendCommand(log.name, drawn, { producer, creates: "typed" });
       batch = { append: histories.invoke(log, drawn.numbers, null), command };
       this.#last.set(log.name, batch);
     }
@@ -102,6 +105,7 @@ class Producer extends Client {
     this.expect(log, isSame, "exactly once", outcome);
     if (outcome.kind !== "appended") return;
     histories.acknowledge(log, batch.append, outcome);
+    log.isThere = true;
     if (outcome.duplicate) world.marks.count("reached: a retry was a duplicate");
   }
 }
@@ -217,6 +221,7 @@ class Churner extends Client {
 
   #creation(name: string): Command {
     const { random, timeoutMs } = this.ground.world;
+    if (random.chance(0.2)) return appendCommand(name, this.draw(), { creates: "typed" });
     const sourceName = random.chance(0.3) ? `log-steady-${random.below(steadyLogs)}` : this.#name();
     const fork = random.chance(0.5) ? { sourceName, anchor: null, subOffset: 0, at: null } : null;
     const retention = random.chance(0.3) ? { ...keepAll, ageMs: timeoutMs * random.between(1, 10) } : keepAll;

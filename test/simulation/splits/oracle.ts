@@ -176,7 +176,7 @@ export class Oracle {
     const where = (): string => `entry ${index} of ${ledger.group}, about ${name}`;
     for (const record of records.slice(logged.start)) {
       // Commands have no dates here, so a repeated creation can follow a deletion.
-      const isNew = logged.kind === "create" || !this.#records.has(record);
+      const isNew = (logged.kind === "create" && !state.isAutoCreated) || !this.#records.has(record);
       require(isNew, "exactly once", () => `record ${record} is stored again by ${where()}`);
       this.#records.add(record);
     }
