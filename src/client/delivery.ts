@@ -4,7 +4,7 @@ import { Backlog, type Batch, type Gathering, type Identity, Numbering } from ".
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./errors.ts";
 import { isUnfit, leavesOpen } from "./failure.ts";
-import { Socket, webSocketOf } from "./socket.ts";
+import { ping, Socket, webSocketOf } from "./socket.ts";
 
 /** If no session can be opened, at most this share of the time goes into new attempts. */
 const shareForAttempts = 0.1;
@@ -40,6 +40,13 @@ const openingMs = 5_000;
 
 /** How long a session may leave a batch without an answer, ms. The server gives up sooner. */
 const patienceMs = 30_000;
+
+/** How often a session is checked, and how long it may be silent while a batch waits, ms. */
+const checkMs = 500;
+const silenceMs = 2_000;
+
+/** The slowest connection that is expected, bytes a ms. A ping arrives only after the batches before it. */
+const bytesPerMsMin = 20;
 
 /**
  * Appends the batches of a backlog in their order, each exactly once.
@@ -143,7 +150,7 @@ export class Delivery {
   /** Runs a session to its end, and marks the sent batches without an answer as uncertain. */
   async #run(session: Session): Promise<void> {
     const { socket } = session;
-    const watch = this.#watch(socket);
+    const watch = this.#watch(session);
     let answer: SessionAnswer | null = null;
     this.#session = session;
     try {
@@ -199,14 +206,20 @@ export class Delivery {
     throw new TimberlineError({ kind: "stale-producer-epoch", status: 403, detail, epoch });
   }
 
-  /** Closes the socket if a batch gets no answer for too long. */
-  #watch(socket: Socket<SessionAnswer>): ReturnType<typeof setInterval> {
+  /** Closes the socket if a batch gets no answer for too long, and much sooner if a ping gets none: the node's region may hang. */
+  #watch(session: Session): ReturnType<typeof setInterval> {
+    const { socket } = session;
     let oldest: Batch | undefined;
+    let [heard, waitedMs, silentMs] = [0, 0, 0];
     return setInterval(() => {
-      const [first] = this.backlog.batches;
-      if (first !== undefined && first === oldest) socket.close();
-      oldest = first;
-    }, patienceMs);
+      const sent = this.backlog.batches.slice(0, session.sent);
+      waitedMs = oldest !== undefined && sent[0] === oldest ? waitedMs + checkMs : 0;
+      silentMs = waitedMs > 0 && socket.heard === heard ? silentMs + checkMs : 0;
+      [oldest, heard] = [sent[0], socket.heard];
+      const uploadMs = sent.reduce((sum, { bytes }) => sum + bytes, 0) / bytesPerMsMin;
+      if (waitedMs >= patienceMs || silentMs + checkMs > silenceMs + uploadMs) socket.close();
+      else if (silentMs === checkMs) socket.send(ping);
+    }, checkMs);
   }
 
   /** Appends the first batch over HTTP, until its outcome is known. */

@@ -12,7 +12,7 @@ const tokenProtocol = "timberline.bearer.";
  */
 const beatMs = 20_000;
 
-const ping = '{"kind":"ping"}';
+export const ping = '{"kind":"ping"}';
 const pong = '{"kind":"pong"}';
 
 /** The WebSocket to use; null: there is none. */
@@ -27,6 +27,8 @@ export class Socket<Message> {
   readonly #signal: AbortSignal;
   readonly #beat: ReturnType<typeof setInterval>;
   #waiting: string[] = [];
+  /** How many messages have arrived, pongs included. */
+  heard = 0;
   #isAlive = false;
   #isOver = false;
   #wake: () => void = () => {};
@@ -84,6 +86,7 @@ export class Socket<Message> {
   #hear(data: string): void {
     if (this.#isOver) return;
     this.#isAlive = true;
+    this.heard += 1;
     if (data !== pong) this.#waiting.push(data);
     this.#wake();
   }

@@ -127,6 +127,24 @@ describe("a producer", () => {
     expect(server.arrived.slice(before).map(({ way }) => way)).toEqual(["http"]);
   });
 
+  it("leaves a session within three seconds if its node answers neither a batch nor a ping", async () => {
+    const { server } = scene();
+    const welcome = { kind: "welcome", requests_max: 9, characters_max: 1e6, message_characters_max: 1e6 };
+    const hung = class extends EventTarget {
+      readonly opening = setTimeout(() =>
+        this.dispatchEvent(new MessageEvent("message", { data: JSON.stringify(welcome) })),
+      );
+      send(): void {}
+      close(): void {}
+    };
+    const log = server.connect({ WebSocket: hung as unknown as typeof WebSocket }).log("orders");
+    void log.producer(single).append({ json: 1 });
+    await vi.advanceTimersByTimeAsync(2_000);
+    expect(server.log.values).toEqual([]);
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(server.log.values).toEqual([1]);
+  });
+
   it("opens a new session if its log is in another group, and stores each batch once", async () => {
     const { server, log } = scene("moved", "moved", "moved", "unanswered");
     expect(await append(log.producer(single), 1, 2, 3)).toEqual([0, 1, 2]);
