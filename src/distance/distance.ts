@@ -138,7 +138,10 @@ const expected = (choices: readonly string[]): Response =>
 /** Serves the control routes. Each successful answer has the state of the network. */
 async function control(request: Request, env: Env): Promise<Response> {
   const body = (await request.text()).trim();
-  if (!mayControl(request, env)) return new Response(null, { status: 403 });
+  if (!mayControl(request, env))
+    return new Response("No web page may do this. If the cluster asks for tokens, send the admin token.\n", {
+      status: 403,
+    });
   const [route, region = ""] = new URL(request.url).pathname.slice(distancePath.length).split("/");
   if ((route === "faults" || route === "restart") && !isRegion(region)) return expected(regions);
   const refusal = await change(`${request.method} ${route}`, region, body, env);

@@ -62,12 +62,25 @@ const probeEveryMs = 1_000;
 /** How long all members of a group must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
 const surveyMs = 5_000;
 
-/** How a node has served the requests that need a leader. */
+/** What shows that a node is at work. Times are in ms. */
 interface Service {
-  /** When it last served one, ms. */
-  at: number;
-  /** A moving average of how long they took, ms. */
+  /** When it last served a request that needs a leader, and a moving average of how long such requests took. */
+  servedAt: number;
   usualMs: number;
+  /** When it last got a probe because a call was slow, and when it last answered one. */
+  probedAt: number;
+  confirmedAt: number;
+}
+
+/** A call whose node is watched. */
+interface Watched {
+  readonly hedgeMs: number;
+  /** How long the call may wait for records, ms. */
+  readonly waitMs: number;
+  readonly now: () => number;
+  readonly onSlow: () => void;
+  /** Sends the node a question that it answers at once. True: it did, and knows a leader. Absent: no quota delays the call. */
+  readonly probe?: (() => Promise<boolean>) | undefined;
 }
 
 /**
@@ -82,8 +95,14 @@ export class SilentNodes {
   /** When the next survey is due, for each group whose members are all silent or know no leader. */
   readonly #surveyAt = new Map<string, number>();
   readonly #services = new Map<string, Service>();
+  readonly #failed = new Set<string>();
 
   missed(node: NodeAddress, now: number): void {
+    this.#failed.add(nameOf(node));
+    this.#silence(node, now);
+  }
+
+  #silence(node: NodeAddress, now: number): void {
     for (const key of [nameOf(node), node.region]) this.#probeAt.set(key, now + probeEveryMs);
   }
 
@@ -91,6 +110,7 @@ export class SilentNodes {
   answered(node: NodeAddress, isLeaderless: boolean | null): void {
     this.#probeAt.delete(nameOf(node));
     this.#probeAt.delete(node.region);
+    this.#failed.delete(nameOf(node));
     if (isLeaderless === null) return;
     if (isLeaderless) this.#leaderless.add(nameOf(node));
     else this.#leaderless.delete(nameOf(node));
@@ -100,28 +120,54 @@ export class SilentNodes {
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
     for (const name of this.#leaderless)
       if (name.startsWith(`${node.cluster}/`)) this.#leaderless.delete(name);
-    const { usualMs = 0 } = this.#services.get(nameOf(node)) ?? {};
-    this.#services.set(nameOf(node), {
-      at: now,
-      usualMs: usualMs + (Math.min(tookMs, hedgeMs) - usualMs) / 8,
-    });
+    const service = this.#serviceOf(node);
+    service.servedAt = now;
+    service.usualMs += (Math.min(tookMs, hedgeMs) - service.usualMs) / 8;
   }
 
   /**
-   * When a call counts as slow: after twice the node's usual time, and not while the node serves other requests. So a node that is
-   * only busy causes no hedges. `waitMs` is how long the call may wait for records.
+   * When a call counts as slow: after twice the node's usual time, and not while the node serves other requests or answers probes.
+   * So a node that is only busy, or lets a tenant wait for its quota, gets one probe at a time instead of a hedge for each request.
    */
-  watch(node: NodeAddress, hedgeMs: number, waitMs: number, now: () => number, onSlow: () => void): SlowCall {
-    const service = (): Service | undefined => this.#services.get(nameOf(node));
-    const patienceMs = Math.max(hedgeMs, 2 * (service()?.usualMs ?? 0));
+  watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: Watched): SlowCall {
+    const service = this.#serviceOf(node);
+    const patienceMs = Math.max(hedgeMs, 2 * service.usualMs);
+    // A clock may have gone back, and timers round.
+    const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
     const notify = (): number => {
-      const quietMs = now() - (service()?.at ?? Number.NEGATIVE_INFINITY);
-      if (quietMs >= 0 && quietMs + 1 < patienceMs) return patienceMs - quietMs;
-      this.missed(node, now());
+      const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : service.confirmedAt;
+      const quietInMs = leftAfter(Math.max(service.servedAt, confirmedAt), patienceMs);
+      if (quietInMs > 0) return quietInMs;
+      if (probe !== undefined && leftAfter(service.probedAt, patienceMs) <= 0) {
+        service.probedAt = now();
+        void probe().then((isThere) => {
+          if (isThere) service.confirmedAt = now();
+        });
+      }
+      const silentInMs = leftAfter(confirmedAt, 2 * patienceMs);
+      if (silentInMs > 0) return Math.min(silentInMs, patienceMs / 2);
+      this.#silence(node, now());
       onSlow();
-      return 2 * patienceMs;
+      return patienceMs;
     };
     return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : patienceMs), notify };
+  }
+
+  #serviceOf(node: NodeAddress): Service {
+    const never = Number.NEGATIVE_INFINITY;
+    const service = this.#services.get(nameOf(node)) ?? {
+      servedAt: never,
+      usualMs: 0,
+      probedAt: never,
+      confirmedAt: never,
+    };
+    this.#services.set(nameOf(node), service);
+    return service;
+  }
+
+  /** Whether the last call to a node has failed, and was not only slow. */
+  hasFailed(node: NodeAddress): boolean {
+    return this.#failed.has(nameOf(node));
   }
 
   has(node: NodeAddress): boolean {

@@ -1,4 +1,4 @@
-import { nullIfProblem, Problem } from "../http/problem.ts";
+import { Problem } from "../http/problem.ts";
 import { firstSlotOf } from "../log/slot.ts";
 import { votersIn } from "../raft/configuration.ts";
 import { toIndex } from "../raft/types.ts";
@@ -110,8 +110,22 @@ export class NodeCalls {
    */
   probe(call: Call, cluster: Cluster): void {
     for (const node of this.roster.present(cluster).members)
-      if (this.silent.takeProbe(node, this.world.now()))
-        this.ask(call, cluster, { node, mayHandOn: false }, { kind: "leader" }, wakeMs).catch(nullIfProblem);
+      if (this.silent.takeProbe(node, this.world.now())) void this.#probe(call, cluster, node);
+  }
+
+  /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */
+  #probe(call: Call, cluster: Cluster, node: NodeAddress): Promise<boolean> {
+    const asked = this.ask(
+      { ...call, carried: {} },
+      cluster,
+      { node, mayHandOn: false },
+      { kind: "leader" },
+      wakeMs,
+    );
+    return asked.then(
+      ({ kind }) => kind === "leader",
+      () => false,
+    );
   }
 
   /** Whether a request must first look for other members. The known ones may be former members that lead nowhere. */
@@ -200,8 +214,9 @@ export class NodeCalls {
     const now = (): number => this.world.now();
     const [sentAt, hedgeMs] = [now(), hedgeMsOf(call.env)];
     // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the sooner they replace it.
-    const slow =
-      onSlow && this.silent.watch(node, isHedge ? 0.6 * hedgeMs : hedgeMs, waitMsOf(request), now, onSlow);
+    const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
+    const probe = request.kind === "leader" ? undefined : () => this.#probe(call, cluster, node);
+    const slow = onSlow && this.silent.watch(node, { ...watched, onSlow, probe });
     const options = { timeoutMs, mayHandOn, slow, knownIndex: this.roster.configurationIndex(cluster) };
     const suspects = this.silent.suspectsIn(this.roster.present(cluster)).filter((id) => id !== node.id);
     try {

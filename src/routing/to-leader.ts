@@ -123,7 +123,7 @@ export class LeaderCall<R extends LeaderRequest> {
     const { answer, node } = await router.toAny(this.#call, this.#cluster, this.#attempts, whoLeads);
     router.hints.named(this.#present, answer.leader);
     const leader = router.hints.leader(this.#present);
-    const isReached = leader !== null && !router.silent.has(leader);
+    const isReached = leader !== null && !router.silent.hasFailed(leader);
     return isReached ? { node: leader, mayHandOn: false } : { node, mayHandOn: true };
   }
 

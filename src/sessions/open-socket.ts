@@ -44,7 +44,12 @@ export async function openSocket(
   const calls = new HedgedCalls<Response | null>();
   let [isFull, isOpen] = [false, false];
   const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
-    const slow = router.silent.watch(node, hedgeMsOf(call.env), 0, () => world.now(), onSlow);
+    const slow = router.silent.watch(node, {
+      hedgeMs: hedgeMsOf(call.env),
+      waitMs: 0,
+      now: () => world.now(),
+      onSlow,
+    });
     const response = await call.nodes.socket(node, text, timeoutMs, slow).catch(nullIfLost);
     if (response !== null) router.silent.answered(node, null);
     if (isOpen) {

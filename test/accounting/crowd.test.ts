@@ -79,7 +79,7 @@ beforeAll(async () => {
         config: {
           ...runtime,
           name: "nodes",
-          manifest: await modulesOf(script, ["TimberlineNode"]),
+          manifest: await modulesOf(script, ["TimberlineNode"], false),
           env,
           exports: { TimberlineNode: { type: "durable-object", storage: "sqlite" } },
         },

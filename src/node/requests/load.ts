@@ -47,6 +47,13 @@ export class Load {
   refusal(request: Request, unconfirmed: number): FailureReason | null {
     // A split must get through when the node is overloaded. Each new node has only one pull under way.
     if (request.kind === "query" && request.query.kind === "pull") return null;
+    // A full node must not seem to hang. Each peer and each isolate has only one ping or probe in flight.
+    if (
+      request.kind === "leader" &&
+      request.tenant === undefined &&
+      unconfirmed < 2 * this.#limits.requestsMax
+    )
+      return null;
     const { tenant = "" } = request;
     const { requestsMax, readersMax } = this.#limits;
     const abandoned = unconfirmed - this.requests.total;

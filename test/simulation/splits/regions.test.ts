@@ -166,3 +166,20 @@ test("a hedged append is in doubt, and is not stored again, if the leader restar
       [0, 1, 2, 3, 4],
     ]);
   }));
+
+test("requests that a healthy leader lets wait share its probes, and slow down no other request", () =>
+  inRegions("wnam", 1, async (network) => {
+    const client = await Client.warm(network, "plain append");
+    const leader = network.machine("main", 1);
+    const serve = leader.request.bind(leader);
+    leader.request = (request, ...rest) => {
+      if (request.kind !== "command" || request.command.kind !== "delete") serve(request, ...rest);
+    };
+    for (let count = 0; count < 40; count += 1)
+      void client.isolate.command({ kind: "delete", name: "other" });
+    await network.world.sleep(1_000);
+    network.requests = 0;
+    await network.world.sleep(5_000);
+    expect(network.requests).toBeLessThanOrEqual(5_000 / 400 + 1);
+    expect(await client.longestOf(1)).toBeLessThanOrEqual(atLimit(64));
+  }));
