@@ -110,11 +110,11 @@ export class NodeCalls {
    */
   probe(call: Call, cluster: Cluster): void {
     for (const node of this.roster.present(cluster).members)
-      if (this.silent.takeProbe(node, this.world.now())) void this.#probe(call, cluster, node);
+      if (this.silent.takeProbe(node, this.world.now())) void this.isThere(call, cluster, node);
   }
 
   /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */
-  #probe(call: Call, cluster: Cluster, node: NodeAddress): Promise<boolean> {
+  isThere(call: Call, cluster: Cluster, node: NodeAddress): Promise<boolean> {
     const asked = this.ask(
       { ...call, carried: {} },
       cluster,
@@ -215,7 +215,7 @@ export class NodeCalls {
     const [sentAt, hedgeMs] = [now(), hedgeMsOf(call.env)];
     // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the sooner they replace it.
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
-    const probe = request.kind === "leader" ? undefined : () => this.#probe(call, cluster, node);
+    const probe = request.kind === "leader" ? undefined : () => this.isThere(call, cluster, node);
     const slow = onSlow && this.silent.watch(node, { ...watched, onSlow, probe });
     const options = { timeoutMs, mayHandOn, slow, knownIndex: this.roster.configurationIndex(cluster) };
     const suspects = this.silent.suspectsIn(this.roster.present(cluster)).filter((id) => id !== node.id);

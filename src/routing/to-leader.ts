@@ -196,6 +196,9 @@ export class LeaderCall<R extends LeaderRequest> {
       if (isOver()) throw attempts.problem();
       return whoLeads();
     };
+    // An election needs the pings of a majority, so the farther nodes begin theirs now too.
+    const others = router.order(call, this.#present).filter(({ id }) => id !== slow.id);
+    for (const node of others.slice(1)) void router.isThere(call, cluster, node);
     const found = await router.toAny(call, cluster, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
     const leftMs = sentAt + patience * hedgeMsOf(call.env) - world.now();
