@@ -17,6 +17,7 @@ Prices a month of a steady load, by a model of what the nodes do and Cloudflare'
   --readers N            Clients that follow the log over WebSockets (default 0)
   --regions A,B,…        Where the nodes are (default wnam,enam,weur)
   --round-trip-ms N      Between two of them (default 70)
+  --near-follower        The writers are nearer to a follower than to the leader. --check ignores this
   --check SECONDS        Puts the load on a local cluster for so long, and compares the model with what its nodes count.
                          Exits with 1 if the prices differ by more than ${TOLERANCE * 100} %
   --help                 Show this`;
@@ -29,6 +30,7 @@ await runProgram(USAGE, async () => {
       readers: { ...text, default: "0" },
       regions: { ...text, default: "wnam,enam,weur" },
       "round-trip-ms": { ...text, default: "70" },
+      "near-follower": { type: "boolean" },
       check: text,
     },
   });
@@ -41,7 +43,9 @@ await runProgram(USAGE, async () => {
     roundTripMs: integerOption("round-trip-ms", values["round-trip-ms"], 0, 1_000),
   };
   if (values.check === undefined) {
-    console.log(tellMonth(monthOf(workOf(load)), { ...load, bytes }));
+    console.log(
+      tellMonth(monthOf(workOf({ ...load, isNearFollower: values["near-follower"] })), { ...load, bytes }),
+    );
   } else {
     await check(load, bytes, integerOption("check", values.check, 1, 3_600));
   }

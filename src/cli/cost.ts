@@ -9,6 +9,8 @@ export interface Load {
   readonly nodes: number;
   /** The round trip between two nodes, ms. */
   readonly roundTripMs: number;
+  /** Whether the writers are nearer to a follower than to the leader. */
+  readonly isNearFollower?: boolean | undefined;
 }
 
 /** The rows of an entry: the entry itself, one in the index of logs, and one in the index of producers. */
@@ -22,13 +24,16 @@ const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = optionsFrom({});
 /** What a cluster with the settings of production does in a second. */
 export function workOf(load: Load): Work {
   const { appendsPerS, nodes, roundTripMs } = load;
-  const { requests, rows, calls } = 1_000 / appendsPerS > sleepAfterMs ? asleepBetween(load) : awake(load);
-  // Concurrent calls overlap, so the leader waits at most one second in each second.
-  const waitedS = nodes === 1 ? 0 : Math.min(1, (calls * roundTripMs) / 1_000);
+  const sleeps = 1_000 / appendsPerS > sleepAfterMs;
+  const { requests, rows, calls } = sleeps ? asleepBetween(load) : awake(load);
+  // A follower that forwards an append wakes first, which costs a row.
+  const forwarded = load.isNearFollower && nodes === 3 ? appendsPerS : 0;
+  // Concurrent calls overlap, so a node waits at most one second in each second.
+  const waitedS = (count: number): number => (nodes === 1 ? 0 : Math.min(1, (count * roundTripMs) / 1_000));
   return {
-    requests,
-    rows: rows + appendsPerS * nodes * rowsOfEntry,
-    activeS: waitedS + requests * handledS,
+    requests: requests + forwarded,
+    rows: rows + appendsPerS * nodes * rowsOfEntry + (sleeps ? forwarded : 0),
+    activeS: waitedS(calls) + waitedS(forwarded) + (requests + forwarded) * handledS,
   };
 }
 
