@@ -41,18 +41,6 @@ export const raftMutants: readonly Mutant[] = [
     suits: (plan) => plan.nodes === 5,
   },
   {
-    name: "follower commit: the leader's reads don't cover it",
-    file: "src/raft/follower-commit.ts",
-    original: "  leader.delegatedIndex = durableIndex;\n",
-    fault: "",
-  },
-  {
-    name: "follower commit: an entry from before a read confirms that read",
-    file: "src/node/requests/serve.ts",
-    original: "toIndex(lastIndex + 1)",
-    fault: "lastIndex",
-  },
-  {
     name: "a follower acknowledges before persisting",
     file: "src/node/member.ts",
     original: "        this.#take(reply);",

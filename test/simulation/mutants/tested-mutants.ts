@@ -9,6 +9,22 @@ export interface TestedMutant extends Mutant {
 
 export const testedMutants: readonly TestedMutant[] = [
   {
+    name: "follower commit: the leader's reads don't cover it",
+    file: "src/raft/follower-commit.ts",
+    original: "  leader.delegatedIndex = durableIndex;\n",
+    fault: "",
+    tests: "test/raft/follower-commit.test.ts",
+    named: "reads cover",
+  },
+  {
+    name: "follower commit: an entry from before a read confirms that read",
+    file: "src/node/requests/serve.ts",
+    original: "toIndex(lastIndex + 1)",
+    fault: "lastIndex",
+    tests: "test/node/writing-reads.test.ts",
+    named: "old instance",
+  },
+  {
     name: "follower commit: in a joint configuration",
     file: "src/raft/follower-commit.ts",
     original: "return isStable && ",
