@@ -11,6 +11,9 @@ import type { Cluster } from "./cluster.ts";
 export const hedgeMsOf = (env: Env): number =>
   isDistant(env) ? Number(env.ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS) / 5 : 3_000;
 
+/** The time between two pings on a socket from the Worker to a node, ms: a second by default. Each waiting reader has such a socket. */
+export const keepAliveMsOf = (env: Env): number => 2.5 * hedgeMsOf(env);
+
 /** The calls of one request that are in flight, at most one to each node: a hedged request (Dean and Barroso, "The Tail at Scale"). */
 export class HedgedCalls<T> {
   readonly #nodes = new Set<NodeId>();

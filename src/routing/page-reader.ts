@@ -30,7 +30,7 @@ export interface FoundPage {
 
 /** Tells a reader that a log has news. */
 export interface Bell {
-  /** Aborts when there is news, or when the bell is lost. Its reason is `"moved"` if a split has moved the log. */
+  /** Aborts when there is news, or when the bell is lost. Its reason is `"moved"` if a split has moved the log, and `"silent"` if its node hangs. */
   readonly rung: AbortSignal;
   close(): void;
 }
@@ -143,12 +143,13 @@ export class PageReader {
     if (rung?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), rung);
     if (rung?.aborted === false) return empty;
     this.close();
-    if (rung?.reason === "moved") {
-      // A split wakes many readers at once. The new group has no room for so many waiting calls, so each reader opens a new bell.
+    if (rung?.reason === "moved" || rung?.reason === "silent") {
+      // That wakes many readers at once. Their next node has no room for so many waiting calls, so each reader opens a new bell.
       const { name } = this.#group;
       const there = await inNode(0);
       if (isNews(there)) return there;
-      if (this.#group.name !== name) return this.#wait(call, there, endsAt - world.now());
+      if (this.#group.name !== name || rung.reason === "silent")
+        return this.#wait(call, there, endsAt - world.now());
     }
     // The node that answers may hear of the news later than the node that rang the bell.
     return inNode(endsAt - world.now());

@@ -65,7 +65,20 @@ export async function survey(
   };
   const asked = askAll(members, timeoutMs);
   const all = Promise.all([asked, others?.(askAll, asked, found)]);
-  await Promise.race([all, majority.promise.then(() => orElse(graceMs ?? 0, all, null))]);
+  const agreed = majority.promise.then(() => orElse(graceMs ?? 0, all, null));
+  const afterElection = async (): Promise<unknown> => {
+    if (
+      graceMs === undefined ||
+      (await orElse(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null
+    )
+      return all;
+    // The nodes that have answered may have been in the middle of an election.
+    const again = members.filter(({ id }) => typeof found.get(id) === "object");
+    for (const status of await Promise.all(again.map((one) => statusOf(nodes, one, graceMs))))
+      if (typeof status === "object") found.set(status.identity.id, status);
+    return [...found.values()].some((one) => typeof one === "object" && agreesWith(one, found)) ? null : all;
+  };
+  await Promise.race([all, agreed, afterElection()]);
   const statuses = [...found.values()].filter((answer) => typeof answer !== "string");
   const limit = [...errors.values()].find((error) => error.limit !== undefined)?.limit;
   const term = Math.max(...statuses.map(({ currentTerm }) => currentTerm));

@@ -55,7 +55,7 @@ const callBytesMax = 2_097_152;
 /** The most calls for one log that are in flight. A leader sends no more messages than that to a peer without an answer. */
 const callsMax = 8;
 
-/** How long appends wait for the answers to earlier calls, ms. Without the wait, a burst would use up all calls with one append each. */
+/** How long appends wait for the answers to earlier calls at least, ms. Without the wait, a burst would use up all calls with one append each. */
 const pipelineMs = 8;
 
 type Told = Waiting & { readonly answer: AppendAnswer };
@@ -91,6 +91,8 @@ export class AppendQueue {
   readonly #moved = new Set<number>();
   /** How many appends went together in the last call. */
   #together = 1;
+  /** How long the last call took, ms. The calls in flight must be spread over that time. */
+  #callMs = 0;
   #isOver = false;
 
   constructor(node: AskableNode) {
@@ -153,7 +155,8 @@ export class AppendQueue {
       pipeline.onAdded = () => {
         pipeline.onAdded = () => {};
         const waitedMs = Math.max(0, this.#node.now() - (waiting[0]?.at ?? 0));
-        void this.#node.pause(Math.max(0, pipelineMs - waitedMs)).then(() => hasRoom() && resolve(null));
+        const gapMs = Math.max(pipelineMs, this.#callMs / (callsMax - 1));
+        void this.#node.pause(Math.max(0, gapMs - waitedMs)).then(() => hasRoom() && resolve(null));
       };
       if (waiting.length > 0) pipeline.onAdded();
     });
@@ -167,7 +170,9 @@ export class AppendQueue {
     const request: AppendsRequest = { kind: "commands", commands, beganAt, id, ...(after && { after }) };
     const ask = async (): Promise<readonly Told[]> => {
       try {
+        const sentAt = this.#node.now();
         const asked = this.#refusal(log) ?? (await this.#node.ask(request));
+        this.#callMs = this.#node.now() - sentAt;
         const told = appends.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
         if (told.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
         return told;

@@ -4,12 +4,14 @@ import { type AppEnv, prefixOf } from "../http/env.ts";
 import { nullIfProblem, Problem } from "../http/problem.ts";
 import { clusterNameOf } from "../log/slot.ts";
 import { failureProblem, limitReached } from "../routing/attempts.ts";
-import { HedgedCalls, hedgeMsOf } from "../routing/hedging.ts";
+import { HedgedCalls, hedgeMsOf, keepAliveMsOf } from "../routing/hedging.ts";
 import type { Bell, FoundPage } from "../routing/page-reader.ts";
 import type { Visit } from "../routing/visit.ts";
 import type { Carried, NodeAddress } from "../transport/protocol.ts";
 import { TransportError } from "../transport/transport-error.ts";
 import { positionAt } from "./ask.ts";
+import { keepAlive } from "./keep-alive.ts";
+import { pongText } from "./messages.ts";
 import { encodeOpening, SESSION_PROTOCOL, type SocketOpening } from "./protocol.ts";
 
 /** The longest wait for one node if there are others, ms. */
@@ -91,8 +93,13 @@ export async function openBell(at: Visit, log: string, after: FoundPage): Promis
   const socket = (await openSocket(at, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const ringing = new AbortController();
-  socket.addEventListener("message", ({ data }) => ringing.abort(data));
+  socket.addEventListener("message", ({ data }) => data === pongText || ringing.abort(data));
+  const stop = keepAlive(socket, keepAliveMsOf(at.call.env), () => ringing.abort("silent"));
   for (const event of ["close", "error"] as const) socket.addEventListener(event, () => ringing.abort());
   socket.accept();
-  return { rung: ringing.signal, close: () => socket.close(1000) };
+  const close = (): void => {
+    stop();
+    socket.close(1000);
+  };
+  return { rung: ringing.signal, close };
 }

@@ -1,16 +1,20 @@
 import type { NodeSocket } from "../../src/api/logs/follow.ts";
+import { pingText, pongText } from "../../src/sessions/messages.ts";
 
 /** The Worker's end of a socket to a node; the test is the node. */
 export class FakeSocket extends EventTarget implements NodeSocket {
   binaryType: NodeSocket["binaryType"] = "blob";
   /** What the Worker said. */
   readonly sent: unknown[] = [];
+  /** Whether pings get no answer. */
+  hangs = false;
   closed: number | null = null;
 
   accept(): void {}
 
   send(message: string | ArrayBuffer | ArrayBufferView): void {
-    this.sent.push(JSON.parse(String(message)));
+    if (message !== pingText) this.sent.push(JSON.parse(String(message)));
+    else if (!this.hangs) this.dispatchEvent(new MessageEvent("message", { data: pongText }));
   }
 
   close(code = 1005): void {

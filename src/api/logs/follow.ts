@@ -8,11 +8,13 @@ import type { ReadQuery } from "../../http/records-out/read-parameters.ts";
 import { invalidParameter } from "../../http/validation.ts";
 import { concat } from "../../log/bytes.ts";
 import type { Settings } from "../../log/types.ts";
+import { keepAliveMsOf } from "../../routing/hedging.ts";
 import type { FoundPage, PageReader, Pages } from "../../routing/page-reader.ts";
 import { lastsWithin, renew, type Visit, waitWithin } from "../../routing/visit.ts";
 import { callOf, type World } from "../../routing/world.ts";
 import { positionAt } from "../../sessions/ask.ts";
-import { caughtUpAfter, formats } from "../../sessions/messages.ts";
+import { keepAlive } from "../../sessions/keep-alive.ts";
+import { caughtUpAfter, formats, pongText } from "../../sessions/messages.ts";
 import { openSocket, protocolOf } from "../../sessions/open-socket.ts";
 import { type Face, ONLY_TAIL, TAIL_CREDIT } from "../../sessions/protocol.ts";
 import { isEmpty, isEnd } from "../../transport/answers.ts";
@@ -52,7 +54,15 @@ export function followByEvents(followed: Followed): Promise<Response> {
     if (webSocket === null) throw new Error("a node took a socket and gave none");
     const { state } = first.page;
     const [beats, payer] = [renewals(followed, state), payers.get(followed.c.req.raw)];
-    return eventStream(webSocket, { silenceMs, firstId, beats, lastsMs: lastsMs(followed, state), payer });
+    const pingMs = keepAliveMsOf(followed.c.env);
+    return eventStream(webSocket, {
+      silenceMs,
+      pingMs,
+      firstId,
+      beats,
+      lastsMs: lastsMs(followed, state),
+      payer,
+    });
   });
 }
 
@@ -204,6 +214,8 @@ interface Beat {
 interface EventOptions {
   /** The silence after which a sign of life is due, ms. */
   readonly silenceMs: number;
+  /** The time between two pings of the node, ms. The stream ends if they get no answer. */
+  readonly pingMs: number;
   /** The id that the stream has before its first event. */
   readonly firstId?: number | null;
   readonly beats?: readonly Beat[];
@@ -224,6 +236,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   readonly #socket: NodeSocket;
   readonly #timers: ReturnType<typeof setInterval>[];
   readonly #waiting: UnreadBytes;
+  readonly #stopPings: () => void;
   #isSilent = false;
   #isOver = false;
   #wake: () => void = () => {};
@@ -239,7 +252,11 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     this.#timers = all.map(({ everyMs, run }) => setInterval(run, everyMs));
     if (lastsMs !== null) this.#timers.push(setTimeout(() => this.#hangUp(), lastsMs));
     socket.binaryType = "arraybuffer";
-    socket.addEventListener("message", ({ data }) => this.#take(new Uint8Array(data as ArrayBuffer)));
+    socket.addEventListener(
+      "message",
+      ({ data }) => data === pongText || this.#take(new Uint8Array(data as ArrayBuffer)),
+    );
+    this.#stopPings = keepAlive(socket, options.pingMs, () => this.#hangUp());
     socket.addEventListener("close", () => this.#end());
     socket.addEventListener("error", () => this.#end());
     socket.accept();
@@ -300,6 +317,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
 
   #end(): void {
     this.#isOver = true;
+    this.#stopPings();
     for (const timer of this.#timers) clearInterval(timer);
     this.#wake();
   }

@@ -8,7 +8,7 @@ let reader: ReadableStreamDefaultReader<Uint8Array>;
 beforeEach(() => {
   vi.useFakeTimers();
   socket = new FakeSocket();
-  reader = eventStream(socket, { silenceMs: 1_000 }).getReader();
+  reader = eventStream(socket, { pingMs: 100, silenceMs: 1_000 }).getReader();
 });
 afterEach(() => {
   vi.useRealTimers();
@@ -28,6 +28,15 @@ describe("an event stream", () => {
     const waiting = next();
     socket.say("three");
     expect(await waiting).toBe("three");
+  });
+
+  test("ends when its node answers no pings, so that its reader goes to another one", () => {
+    vi.advanceTimersByTime(1_000);
+    socket.hangs = true;
+    vi.advanceTimersByTime(299);
+    expect(socket.closed).toBeNull();
+    vi.advanceTimersByTime(1);
+    expect([socket.closed, vi.getTimerCount()]).toEqual([1000, 0]);
   });
 
   test("gives credit back as its reader takes what came, and no sooner", async () => {
@@ -64,7 +73,7 @@ describe("an event stream", () => {
   });
 
   test("ends when its time is over, after what came until then, and closes the socket", async () => {
-    reader = eventStream(socket, { silenceMs: 1_000, lastsMs: 5_000 }).getReader();
+    reader = eventStream(socket, { pingMs: 100, silenceMs: 1_000, lastsMs: 5_000 }).getReader();
     await next();
     socket.say("last");
     vi.advanceTimersByTime(4_999);
