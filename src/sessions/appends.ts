@@ -58,6 +58,9 @@ const callsMax = 8;
 /** How long appends wait for the answers to earlier calls at least, ms. Without the wait, a burst would use up all calls with one append each. */
 const pipelineMs = 8;
 
+/** A call that takes longer has waited for something else than the distance, ms. */
+const callMsMax = 400;
+
 type Told = Waiting & { readonly answer: AppendAnswer };
 
 /** The appends of a session to one log that have no answer yet. */
@@ -91,11 +94,12 @@ export class AppendQueue {
   readonly #moved = new Set<number>();
   /** How many appends went together in the last call. */
   #together = 1;
-  /** How long the last call took, ms. The calls in flight must be spread over that time. */
-  #callMs = 0;
+  readonly #lastCall: { ms: number };
   #isOver = false;
 
-  constructor(node: AskableNode) {
+  /** The calls in flight are spread over the time that the `lastCall` of any session took. */
+  constructor(node: AskableNode, lastCall = { ms: 0 }) {
+    this.#lastCall = lastCall;
     this.#node = node;
   }
 
@@ -155,7 +159,7 @@ export class AppendQueue {
       pipeline.onAdded = () => {
         pipeline.onAdded = () => {};
         const waitedMs = Math.max(0, this.#node.now() - (waiting[0]?.at ?? 0));
-        const gapMs = Math.max(pipelineMs, this.#callMs / (callsMax - 1));
+        const gapMs = Math.max(pipelineMs, this.#lastCall.ms / (callsMax - 1));
         void this.#node.pause(Math.max(0, gapMs - waitedMs)).then(() => hasRoom() && resolve(null));
       };
       if (waiting.length > 0) pipeline.onAdded();
@@ -172,7 +176,7 @@ export class AppendQueue {
       try {
         const sentAt = this.#node.now();
         const asked = this.#refusal(log) ?? (await this.#node.ask(request));
-        this.#callMs = this.#node.now() - sentAt;
+        this.#lastCall.ms = Math.min(callMsMax, this.#node.now() - sentAt);
         const told = appends.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
         if (told.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
         return told;

@@ -32,6 +32,8 @@ export interface Wire {
 /** The node of a session. */
 export interface SessionNode extends GroupNode {
   readonly tails: FanOut;
+  /** How long the last call with appends took. */
+  readonly lastCall: { ms: number };
   /** Bounds the tails of all of the node's sessions. */
   readonly tailPlaces: Shares;
   /** Bounds the characters of the appends that all of its sessions have under way. */
@@ -94,7 +96,7 @@ export class Session implements TailHome {
     const mayAppend = allows(grant, "append", grant.prefix);
     this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
     this.#asked = askedFor(node, fixed);
-    this.#appends = new AppendQueue(this.#asked);
+    this.#appends = new AppendQueue(this.#asked, node.lastCall);
     this.format = formats[face];
     this.#tails = new SessionTails(node.tails, node.tailPlaces, this);
     for (const { id, ...position } of tails) this.#tails.begin(id, position);

@@ -57,6 +57,7 @@ interface SocketParts {
 
 /** The sessions at one node, each with a socket that outlives the memory of the object (hibernation). */
 export class Sockets implements SocketFace, SessionNode {
+  readonly lastCall = { ms: 0 };
   readonly tails: FanOut;
   readonly tailPlaces = new Shares(TAILS_MAX);
   readonly room = new Shares(charactersMax);

@@ -68,6 +68,7 @@ export class Place implements SessionNode {
   readonly room = new Shares(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
   readonly firstSlot = 0;
+  readonly lastCall = { ms: 0 };
   readonly logged: object[] = [];
   /** What was asked of the node. */
   readonly asked: Request[] = [];

@@ -13,6 +13,7 @@ const tailOptions = { pageRecords: 10, pageBytes: 10_000, roundBytes: 100_000, s
 
 /** One socket at a node of a fleet, such as `main~8/2`. */
 export class Station implements SessionNode {
+  readonly lastCall = { ms: 0 };
   readonly tails: FanOut;
   readonly tailPlaces = new Shares(100);
   readonly room = new Shares(8_388_608);
