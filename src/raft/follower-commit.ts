@@ -41,5 +41,7 @@ export function onLeaderDurable(state: State, { index }: LeaderDurable): void {
  */
 export function committableAt(state: State, mark: DurableMark): Index {
   if (mark.lastTerm !== state.currentTerm) return state.commitIndex;
+  // A change of the members has begun since the leader vouched. Each commit needs a quorum of the configuration in force.
+  if (state.configurationIndex > state.leaderDurableIndex) return state.commitIndex;
   return toIndex(Math.max(state.commitIndex, Math.min(state.leaderDurableIndex, mark.lastIndex)));
 }

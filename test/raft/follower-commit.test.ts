@@ -54,6 +54,15 @@ test("two voters of a joint configuration commit nothing, even if they are a maj
   expect(told(leader)).toBeNull();
 });
 
+test("a follower commits nothing by itself once it knows of a later change of the members", () => {
+  const { cluster, leader, follower } = proposed(3);
+  follower.step(told(leader) as LeaderDurable);
+  leader.change({ remove: [2] });
+  cluster.deliver(...cluster.take("AppendEntries", { to: 2 }));
+  reportOwnCopy(follower);
+  expect(follower.state).toMatchObject({ configurationIndex: 3, commitIndex: 1 });
+});
+
 test("a follower commits no entry of an older term, which its leader may replace", () => {
   const { follower } = proposed(3);
   follower.step({ type: "LeaderDurable", from: 3, to: 2, term: 2, index: toIndex(2) });
