@@ -236,7 +236,9 @@ export class Machine implements Host {
   }
 
   sync(done: () => void): void {
-    this.#gate.sync(done);
+    // An old life has no writes in flight. Its callback must not run as a step of the new life, where it could write.
+    if (this.#haunting.isUnderWay) this.after(0, done);
+    else this.#gate.sync(done);
   }
 
   after(ms: number, run: () => void): () => void {
