@@ -33,6 +33,8 @@ export class FailureDetector {
   readonly #parts: DetectorParts;
   readonly #pingMs: number;
   #ping: Ping | null = null;
+  /** The node that got the last ping. */
+  #pinged: NodeId | null = null;
   /** The term whose leader has failed the last ping. */
   #failedTerm: Term | null = null;
   /** When that ping ended, on the clock of consensus. */
@@ -58,10 +60,14 @@ export class FailureDetector {
 
   /**
    * Whether to drop a message. A leader that nobody can reach may still send heartbeats, and each would end the election. So a node
-   * ignores a leader that has left a ping unanswered, but only briefly: the fault may be its own.
+   * ignores a leader that has left a ping unanswered, but only briefly, and only until it answers anything: the fault may be this node's.
    */
-  ignores({ type, term }: Message): boolean {
-    return term === this.#failedTerm && type === "AppendEntries" && this.#parts.now() < this.#ignoreUntil;
+  ignores({ type, term, from }: Message): boolean {
+    if (term !== this.#failedTerm || type !== "AppendEntries" || this.#parts.now() >= this.#ignoreUntil)
+      return false;
+    this.ping(from);
+    if (this.#ping !== null) this.#ping.isHeard = true;
+    return true;
   }
 
   /** A request needs the leader. Its sender could not reach the nodes in `suspects`. */
@@ -73,9 +79,9 @@ export class FailureDetector {
     else if (role.name === "pre-candidate" && now() - this.#campaignedAt >= this.#pingMs) this.#campaign();
   }
 
-  /** Calls `done` once no ping is in flight. */
+  /** Calls `done` once no ping of the present leader is in flight. */
   afterPing(done: () => void): void {
-    if (this.#ping === null) done();
+    if (this.#ping === null || this.#ping.leader !== this.#parts.raft.state.leader) done();
     else this.#ping.waiters.push(done);
   }
 
@@ -103,15 +109,16 @@ export class FailureDetector {
   }
 
   /** Pings the leader, unless a ping is in flight. Call it within a cycle. */
-  ping(): void {
+  ping(leader = this.#parts.raft.state.leader): void {
     const { host, raft, enter, counters, now, write } = this.#parts;
-    const { leader, id, currentTerm: term } = raft.state;
+    const { id, currentTerm: term } = raft.state;
     if (this.#ping !== null || leader === null || leader === id) return;
     raft.wake(now());
     write();
     const cancelTimer = host.after(this.#pingMs, () => enter(() => this.#end(ping)));
     const ping: Ping = { leader, term, isAnswered: false, isHeard: false, cancelTimer, waiters: [] };
     this.#ping = ping;
+    this.#pinged = leader;
     counters.calls += 1;
     host.forward(leader, { kind: "leader", suspects: [leader] }, this.#pingMs, (answer) =>
       enter(() => {
@@ -125,7 +132,9 @@ export class FailureDetector {
   /** Call this after consensus has handled a message, and its effects are written. */
   received(message: Message): void {
     const ping = this.#ping;
-    if (message.type === "PreVote") this.#preVoted(message);
+    if (message.type === "PreVoteResponse" && message.from === this.#pinged)
+      this.#ignoreUntil = Number.NEGATIVE_INFINITY;
+    else if (message.type === "PreVote") this.#preVoted(message);
     else if (message.type === "AppendEntries" && ping !== null) {
       ping.isHeard = true;
       if (ping.isAnswered || ping.term !== this.#parts.raft.state.currentTerm) this.#end(ping);
