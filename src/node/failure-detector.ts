@@ -63,8 +63,8 @@ export class FailureDetector {
    * ignores a leader that has left a ping unanswered, but only briefly, and only until it answers anything: the fault may be this node's.
    */
   ignores({ type, term, from }: Message): boolean {
-    if (term !== this.#failedTerm || type !== "AppendEntries" || this.#parts.now() >= this.#ignoreUntil)
-      return false;
+    const isOfSuspect = type === "AppendEntries" && term === this.#failedTerm && from === this.#pinged;
+    if (!isOfSuspect || this.#parts.now() >= this.#ignoreUntil) return false;
     this.ping(from);
     if (this.#ping !== null) this.#ping.isHeard = true;
     return true;
@@ -136,8 +136,9 @@ export class FailureDetector {
       this.#ignoreUntil = Number.NEGATIVE_INFINITY;
     else if (message.type === "PreVote") this.#preVoted(message);
     else if (message.type === "AppendEntries" && ping !== null) {
-      ping.isHeard = true;
-      if (ping.isAnswered || ping.term !== this.#parts.raft.state.currentTerm) this.#end(ping);
+      ping.isHeard ||= message.from === ping.leader;
+      if ((ping.isAnswered && ping.isHeard) || ping.term !== this.#parts.raft.state.currentTerm)
+        this.#end(ping);
     }
   }
 
