@@ -5,6 +5,7 @@ import { type Cluster, groupsOf } from "../../routing/cluster.ts";
 import { membersFound, type Survey } from "../../routing/survey.ts";
 import { askGroup, leftMs, newest, type Visit } from "../../routing/visit.ts";
 import type { NodeAddress } from "../../transport/protocol.ts";
+import type { Status } from "../../transport/status.ts";
 
 /** A group, and what its nodes report. */
 export interface Surveyed {
@@ -55,9 +56,20 @@ function toWake(seen: Survey, group: Cluster): NodeAddress | undefined {
   const sleepers = members.filter(({ id }) =>
     statuses.some(({ identity, asleep }) => asleep && identity.id === id),
   );
-  const hasWork = leader?.split !== undefined || members.some(({ id }) => found.get(id) === "absent");
+  const hasWork =
+    leader?.split !== undefined ||
+    hasMissedRoom(seen) ||
+    members.some(({ id }) => found.get(id) === "absent");
   if (leader !== null) return hasWork ? sleepers.find(({ id }) => id === leader.identity.id) : undefined;
   return sleepers.length > members.length / 2 ? sleepers[0] : undefined;
+}
+
+/** Whether the leader counts the storage as full although all nodes have room. Its peers free rows in their sleep, and report that only when it wakes. */
+function hasMissedRoom({ leader, statuses }: Survey): boolean {
+  const hasRoom = ({ measures }: Status): boolean =>
+    measures?.storageIsExhausted === false &&
+    (measures.storageBytes ?? 0) < 0.9 * (measures.storageLimitBytes ?? 0);
+  return leader?.measures?.storageIsFull === true && statuses.every(hasRoom);
 }
 
 /** Whether a member of a group that is split off has not started. */
