@@ -40,8 +40,12 @@ export function serveQuery(parts: MemberParts, request: Asked, context: RequestC
   } else if (parts.raft.state.role.name === "leader") {
     confirm(parts, toIndex(0), context.ticket, answerFrom, null, mayWrite);
   } else {
-    const answer = (answer: Answer): void =>
-      answer.kind === "read-index" ? answerFrom(answer.index) : context.ticket.answer(answer);
+    const answer = (given: Answer): void => {
+      // Another leader has replaced the entry that was to confirm the read.
+      const isSuperseded = given.kind === "failure" && given.reason === "superseded";
+      if (given.kind === "read-index") answerFrom(given.index);
+      else context.ticket.answer(isSuperseded ? failure(parts, "not-leader") : given);
+    };
     const { id, currentTerm: term } = parts.raft.state;
     // A newer instance of this object may have voted in a later term. Then this instance must not confirm the read.
     parts.storage.assertCurrent();
