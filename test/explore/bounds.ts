@@ -35,3 +35,16 @@ export const budgets = [
 export type Budget = (typeof budgets)[number];
 
 export const boundNames = ["nodes", "terms", ...budgets] as const;
+
+/** Three nodes, and no events but elections. */
+export const none = {
+  nodes: 3,
+  heartbeats: 0,
+  proposals: 0,
+  reads: 0,
+  crashes: 0,
+  duplicates: 0,
+  rests: 0,
+  delegations: 0,
+  writingReads: 0,
+};

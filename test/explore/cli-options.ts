@@ -1,5 +1,5 @@
 import { integerOption, parseCommandLine, UsageError } from "../../scripts/options.ts";
-import { type Bounds, boundNames } from "./bounds.ts";
+import { type Bounds, boundNames, none } from "./bounds.ts";
 import type { Limits } from "./exploration.ts";
 import { type Scenario, scenarios } from "./scenarios.ts";
 import { starts } from "./start.ts";
@@ -65,17 +65,8 @@ export function parseCommand(): Command {
 }
 
 const least: Bounds = {
-  ...{ nodes: 3, terms: 2, timeouts: 2 },
-  ...{
-    heartbeats: 0,
-    proposals: 0,
-    reads: 0,
-    crashes: 0,
-    duplicates: 0,
-    rests: 0,
-    delegations: 0,
-    writingReads: 0,
-  },
+  ...{ terms: 2, timeouts: 2 },
+  ...none,
 };
 
 function ownScenario(start: string, given: Partial<Bounds>): Scenario {

@@ -1,24 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { mutants } from "../simulation/mutants/mutant-list.ts";
 import { MutatedCopy } from "../simulation/mutants/mutated-copy.ts";
-import type { Bounds } from "./bounds.ts";
+import { type Bounds, none } from "./bounds.ts";
 import { explore } from "./exploration.ts";
 import { exploreCopy } from "./mutants.ts";
 import { startOf } from "./start.ts";
 import { renumbered, textOf } from "./text.ts";
 import { Visited } from "./visited.ts";
 
-const none = {
-  nodes: 3,
-  heartbeats: 0,
-  proposals: 0,
-  reads: 0,
-  crashes: 0,
-  duplicates: 0,
-  rests: 0,
-  delegations: 0,
-  writingReads: 0,
-};
 const unlimited = { depth: 1_000, states: 1_000_000 };
 
 describe("no order of events breaks an invariant", () => {

@@ -1,4 +1,4 @@
-import type { Bounds } from "./bounds.ts";
+import { type Bounds, none } from "./bounds.ts";
 
 /** One exploration: its start and its bounds. */
 export interface Scenario {
@@ -7,18 +7,6 @@ export interface Scenario {
   readonly start: string;
   readonly bounds: Bounds;
 }
-
-const none = {
-  nodes: 3,
-  heartbeats: 0,
-  proposals: 0,
-  reads: 0,
-  crashes: 0,
-  duplicates: 0,
-  rests: 0,
-  delegations: 0,
-  writingReads: 0,
-};
 
 /**
  * Each one goes far in one direction, because all directions together have too many states. The smallest come
